@@ -23,7 +23,7 @@
 /* Flags of struct paxshm_acquire. The first is also one of struct paxshm_find. */
 #define ACQUIRE_OUTWAITS_MISSING (1u << 27) /* see lib/session/missing_holder.h */
 /* The host returns this shared lock as soon as it is released. Otherwise the next writer would depend on every host
- * that has looked for a marker (lib/file/marker.h), and their shares would fill the lock table. */
+ * that has looked for a marker (lib/once/marker.h), and their shares would fill the lock table. */
 #define ACQUIRE_ONLY_LOOKS (1u << 28)
 
 #pragma GCC visibility push(default)
@@ -36,7 +36,7 @@ int paxshm_join_first(const struct paxshm_options *options);
  * not wait: the agent learns of it before the session's next request, and before the session ends. */
 void paxshm_declare(paxshm_session *s, uint32_t set, uint32_t clear);
 
-/* Lets this plain key refresh the file of its name (lib/locks/file_cache.h), even if it is no absolute path. */
+/* Lets this plain key refresh the file of its name (lib/file_lock/file_cache.h), even if it is no absolute path. */
 void paxshm_take_for_path(const char *key);
 
 /* As voter_failure_read(), for this session alone. It makes no system call, so no file server can block it. */

@@ -13,7 +13,7 @@
 #include "bench/harness/client.h"
 #include "bench/harness/sync.h"
 #include "lib/base/print.h"
-#include "lib/file/pool_file.h"
+#include "lib/file_lock/hidden/pool_file.h"
 #include "lib/job/cluster_kind.h"
 
 #define WAITERS 24u

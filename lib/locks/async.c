@@ -2,9 +2,9 @@
 #include "lib/locks/async.h"
 
 #include "shm/session/ring.h"
-#include "lib/locks/agent_grant.h"
-#include "lib/locks/file_exclusion.h"
-#include "lib/locks/timing.h"
+#include "lib/key/agent_grant.h"
+#include "lib/file_lock/file_exclusion.h"
+#include "lib/key/timing.h"
 #include "lib/session/lease.h"
 #include "lib/session/owner.h"
 

@@ -19,7 +19,7 @@
 #ifndef PAXSHM_LIB_LOCKS_ASYNC_H
 #define PAXSHM_LIB_LOCKS_ASYNC_H
 
-#include "lib/locks/handle.h"
+#include "lib/key/handle.h"
 #include "lib/session/call.h"
 
 enum async_stage { ASYNC_UNSENT, ASYNC_SENT, ASYNC_PARKED, ASYNC_DUE /* in calls.answered without a new answer */ };

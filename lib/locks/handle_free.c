@@ -2,7 +2,7 @@
 /* Frees a handle. A session does that too, so this lies below handle.c, which calls the session. */
 #include <stdlib.h>
 
-#include "lib/locks/file_exclusion.h"
+#include "lib/file_lock/file_exclusion.h"
 
 void handle_free(struct paxshm_lock_handle *l)
 {

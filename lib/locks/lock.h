@@ -3,8 +3,8 @@
 #ifndef PAXSHM_LIB_LOCKS_LOCK_H
 #define PAXSHM_LIB_LOCKS_LOCK_H
 
-#include "lib/locks/file_exclusion.h"
-#include "lib/locks/local_share.h"
+#include "lib/file_lock/file_exclusion.h"
+#include "lib/key/local_share.h"
 
 /* A flag for lock_acquire_within(). The first acquire of a handle with `file` then ends when it has the key, and leaves
  * the handle busy. The caller goes on with lock_complete(), or gives the key back and leaves the handle. */

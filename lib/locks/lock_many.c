@@ -11,7 +11,7 @@
  * the order of the files' places. Callers may disagree even about those, so one that waits long there gives all back.
  */
 #include "lib/file/place.h"
-#include "lib/locks/agent_grant.h"
+#include "lib/key/agent_grant.h"
 #include "lib/locks/lock.h"
 #include "lib/private.h"
 #include "lib/session/session.h"

@@ -6,7 +6,7 @@
  * session_rings.waits[place]. Then it repeats a REQUEST_EDGE: "I wait for this key, and hold these locks". The report
  * counts while the number is there. So the thread withdraws it with one store, which cannot fail or wait.
  *
- * Used by: lib/locks/deadlock_watch.c, lib/locks/deadlock.c and the agent.
+ * Used by: lib/key/deadlock_watch.c, lib/locks/deadlock.c and the agent.
  */
 #ifndef PAXSHM_SHM_SESSION_WAIT_REPORT_H
 #define PAXSHM_SHM_SESSION_WAIT_REPORT_H

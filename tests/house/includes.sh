@@ -3,9 +3,9 @@
 #
 # Checks which file may include which. Includes are written from the root. Every file may include lib/base and
 # lib/process. shm and net include nothing else, and only tools/paxshmd includes both. lib includes shm. The tools and
-# the benchmark also share lib/convention, lib/file, lib/job and tools/common. Except for paxshmd, they reach an agent
-# only through lib/private.h and the public header, which includes none of ours. The benchmark's link_end also includes
-# net.
+# the benchmark also share lib/convention, lib/file, lib/file_lock/hidden, lib/job and tools/common. Except for paxshmd,
+# they reach an agent only through lib/private.h and the public header, which includes none of ours. The benchmark's
+# link_end also includes net.
 set -eu
 
 # place FILE: sets $place to the path whose include rules apply to FILE. For example, spaces/disk has those of disk.
@@ -50,11 +50,13 @@ may() {
 	case $1 in lib/paxshm.h) return 1 ;; esac
 	case $2 in lib/base/* | lib/process/*) return 0 ;; esac
 	case $1 in tools/* | bench/*) case $2 in lib/convention/* | lib/file/* | lib/job/* | lib/private.h | tools/common/*) return 0 ;; esac ;; esac
+	case $1 in tools/* | bench/*) case $2 in lib/file_lock/hidden/* | lib/once/marker.h) return 0 ;; esac ;; esac
 	case $1 in
 	lib/convention/program_end.h) case $2 in lib/paxshm.h) return 0 ;; esac ;;
 	lib/base/version.h) case $2 in lib/paxshm.h) return 0 ;; esac ;;
 	lib/base/* | lib/process/*) ;;
 	lib/convention/* | lib/file/* | lib/job/*) case $2 in "${1%/*}"/*) return 0 ;; esac ;;
+	lib/file_lock/hidden/*) case $2 in lib/file_lock/hidden/* | lib/file/* | lib/once/marker.h) return 0 ;; esac ;;
 	shm/*) case $2 in shm/*) return 0 ;; esac ;;
 	net/*) case $2 in net/*) return 0 ;; esac ;;
 	lib/*) case $2 in lib/* | shm/*) return 0 ;; esac ;;

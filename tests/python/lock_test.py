@@ -265,7 +265,7 @@ class Objects(TestCase):
                 self.assertFalse(other.is_locked)
 
     def test_the_process_that_gets_a_pickle_knows_the_file_of_the_key(self):
-        """The process needs the path to refresh the file after an acquire (tests/lib/locks/file_cache_test.c)."""
+        """The process needs the path to refresh the file after an acquire (tests/lib/file_lock/file_cache_test.c)."""
         for path in "/no-such-folder/a", "/no-such-folder/" + "a" * 250:
             key = paxshm.file_key(path)
             for lock in paxshm.Lock(key), paxshm.Semaphore(key, 2), paxshm.MultiLock([key]).locks:

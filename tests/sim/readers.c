@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Programs that share a lock without their agent, by the steps of lib/locks/local_share.c. Each step is an event of its
+ * Programs that share a lock without their agent, by the steps of lib/key/local_share.c. Each step is an event of its
  * own, so a program may be stopped, frozen or killed between any two.
  *
  *   JOINS:   LOOK --> NOTE --> DRAW --> (TELL -->) HOLDS       if a step fails: (LEAVE --> TELL -->) asks the agent

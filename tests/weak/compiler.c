@@ -4,7 +4,7 @@
  * library, and pass the access to the model. If the product begins to use another operation, the link fails.
  *
  * __tsan_acquire() and __tsan_release() must stay undefined. Otherwise the library assumes the real sanitizer, and
- * never biases a handle (lib/locks/bias.h).
+ * never biases a handle (lib/key/bias.h).
  */
 #include "tests/weak/memory.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "lib/python/extension/runner.h"
 
-#include "lib/locks/handle.h"
+#include "lib/key/handle.h"
 
 /* A function without arguments that returns the running loop or greenlet. It must be cheap, because each warm `with`
  * block calls it. */

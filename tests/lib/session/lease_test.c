@@ -5,7 +5,7 @@
 #include <errno.h>
 #include <sys/syscall.h>
 
-#include "lib/locks/handle.h"
+#include "lib/key/handle.h"
 #include "lib/process/process_stat.h"
 #include "lib/session/lease.h"
 #include "shm/atom.h"

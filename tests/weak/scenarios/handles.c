@@ -4,7 +4,7 @@
 
 #define PID 201u
 
-/* ---- the bias (lib/locks/bias.h) ---- */
+/* ---- the bias (lib/key/bias.h) ---- */
 
 static paxshm_lock_handle *common; /* of keys[0] */
 
@@ -55,7 +55,7 @@ static void holds_while_registering(struct program *p)
 		use_common();
 }
 
-/* ---- the handles of a thread (lib/locks/thread_handles.h) ---- */
+/* ---- the handles of a thread (lib/key/thread_handles.h) ---- */
 
 static paxshm_lock_handle *lost;
 static struct weak_signal lock_is_lost;

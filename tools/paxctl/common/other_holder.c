@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "lib/file/place.h"
-#include "lib/file/range_lock.h"
+#include "lib/file_lock/hidden/range_lock.h"
 #include "lib/file/service_id.h"
 
 /* The library remembers the paths of long keys only for itself, so file_key() of paxctl does that too. */

@@ -6,7 +6,7 @@
 #define PAXSHM_TOOLS_PAXCTL_COMMON_OTHER_HOLDER_H
 
 #include "lib/file/file_key.h"
-#include "lib/file/hidden_file.h"
+#include "lib/file_lock/hidden/hidden_file.h"
 #include "lib/paxshm.h"
 
 /* Returns the file's second key, in `room`, if a program holds the file at another path. Otherwise it returns `key`. */

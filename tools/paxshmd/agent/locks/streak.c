@@ -2,7 +2,7 @@
 /*
  * streak: successive delegations of a lock to this host, in one mode, between which no other host can have held it in a
  * conflicting way. A pool's guest releases a lock after each use (reuse.c). Within a streak, its programs may treat
- * their cache of the locked file as if the host had kept the lock (lib/locks/file_cache.h).
+ * their cache of the locked file as if the host had kept the lock (lib/file_lock/file_cache.h).
  *
  * Why this is safe: another host gets a lock only by an ACQUIRE in the log, and a direct hand-off only goes to a host
  * whose ACQUIRE is there. If that command precedes a delegation to this host, the other host is done with the lock, or

@@ -1,0 +1,142 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "lib/file_lock/file_cache.h"
+
+#include "lib/file/file_system.h"
+#include "lib/file/path.h"
+#include "lib/file_lock/file_exclusion.h"
+#include "lib/private.h"
+
+#define REMEMBERED 16384u
+
+enum { WRITES_BACK = 1, HAS_TICKED = 2, FLAGS = WRITES_BACK | HAS_TICKED };
+
+/* Records for each gate the delegation that was last refreshed, and its flags; entries are atomic. The record is kept
+ * per process, because a new handle must not make a warm acquire wait for the server. */
+static uint64_t refreshed[REMEMBERED];
+static uint64_t refreshed_streaks[REMEMBERED]; /* the same for streaks, by the hash of the key */
+
+void paxshm_take_for_path(const char *key)
+{
+	if (*key && !file_key_may_be_path(key, strlen(key)))
+		(void)file_key_remember(key);
+}
+
+/* Returns the first token of the delegation, or 0 if the agent granted a shared lock or a permit without a gate. */
+static uint64_t base_of(const struct paxshm_lock_handle *l)
+{
+	return l->mode == PAXSHM_EX || l->note ? atom_load_relaxed(&l->terms->base) : 0;
+}
+
+/* Only the agent's grant names the streak, and a later acquisition at the gate may belong to another one. */
+static uint64_t streak_of(const struct paxshm_lock_handle *l)
+{
+	return l->streak_token == atom_load_relaxed(&l->token) ? l->streak : 0;
+}
+
+/* Returns a number that changes if the lock was held at another path or through another service, or 0 if that is
+ * unknown. Another path of this host, which may have a cache of its own, uses tokens of the second key only. */
+static uint64_t others_of(const struct paxshm_lock_handle *l, uint64_t (*id_of)(const struct paxshm_lock_handle *))
+{
+	const struct paxshm_lock_handle *second = l->file->second;
+	uint64_t id = id_of(second),
+		 lead = l->mode == PAXSHM_EX ? second->token - base_of(second) - (l->token - base_of(l)) : 0;
+
+	return id ? hash_mix(id ^ hash_mix(lead ^ l->file->range.stamp)) : 0;
+}
+
+/* Returns a hash of the session, the key and the id of its delegation or streak, or 0 if that id is 0. */
+static uint64_t record_of(const struct paxshm_lock_handle *l, uint64_t (*id_of)(const struct paxshm_lock_handle *))
+{
+	uint64_t id = id_of(l);
+
+	if (id && l->file) {
+		uint64_t others = others_of(l, id_of);
+
+		id = others ? id ^ others : 0;
+	}
+	if (id && l->is_plain)
+		id = hash_mix(id);
+	return id ? hash_bytes(hash_mix(l->session->serial) ^ id, l->key, l->key_len) & ~(uint64_t)FLAGS : 0;
+}
+
+/* For a plain key, this fills in `path`. */
+static uint64_t refresh(const struct paxshm_lock_handle *l, char path[PATH_MAX])
+{
+	if (l->is_plain && path_resolve_existing((const char *)l->key, path) < 0)
+		return 0;
+	path_refresh(path);
+	unsigned properties = file_system_properties(path);
+
+	if (!(properties & FS_KEEPS_PAGES))
+		return 0;
+	file_system_drop_pages(path);
+	if (!(properties & FS_COMPARES_TIMES) || (l->mode != PAXSHM_EX && !l->limit))
+		return WRITES_BACK;
+	file_system_await_tick();
+	return WRITES_BACK | HAS_TICKED;
+}
+
+/* Refreshes unless this process has done so in the same streak. Returns the flags. */
+static uint64_t refresh_once_in_streak(const struct paxshm_lock_handle *l, char path[PATH_MAX])
+{
+	uint64_t streak = record_of(l, streak_of);
+	uint64_t *entry = &refreshed_streaks[hash_bytes(0, l->key, l->key_len) % REMEMBERED];
+	uint64_t last = atom_load_acquire(entry);
+
+	if (!streak || (last & ~(uint64_t)FLAGS) != streak) {
+		last = streak | refresh(l, path);
+		if (streak)
+			atom_store_release(entry, last);
+	}
+	return last & FLAGS;
+}
+
+void file_cache_refresh(struct paxshm_lock_handle *l)
+{
+	const char *key = (const char *)l->key;
+	char path[PATH_MAX];
+
+	l->is_plain = !file_key_path(key, l->key_len, path);
+	if (l->is_name || (l->is_plain && (l->is_auxiliary || !file_key_may_be_path(key, l->key_len))))
+		return;
+	uint64_t *entry = &refreshed[l->gate % REMEMBERED], last = atom_load_acquire(entry);
+	uint64_t delegation = record_of(l, base_of);
+
+	if (!delegation || (last & ~(uint64_t)FLAGS) != delegation) {
+		last = delegation | refresh_once_in_streak(l, path);
+		if (delegation)
+			atom_store_release(entry, last);
+	}
+	atom_store_relaxed(&l->writes_back, (bool)(last & WRITES_BACK));
+}
+
+void file_cache_refresh_if_due(struct paxshm_lock_handle *l)
+{
+	uint64_t heads = file_key_heads, now = base_of(l) ? base_of(l) + heads : 0;
+
+	if (!now || now != l->refreshed || l->file)
+		file_cache_refresh(l);
+	l->refreshed = now;
+	if (l->file)
+		l->file->second->refreshed = base_of(l->file->second) + heads;
+}
+
+void file_cache_await_tick(const struct paxshm_lock_handle *l)
+{
+	uint64_t *entry = &refreshed[l->gate % REMEMBERED];
+	uint64_t ticked = record_of(l, base_of) | WRITES_BACK | HAS_TICKED;
+
+	if (!atom_load_relaxed(&l->writes_back) || atom_load_acquire(entry) == ticked)
+		return;
+	file_system_await_tick();
+	atom_store_release(entry, ticked);
+}
+
+void file_cache_write_back(const struct paxshm_lock_handle *l)
+{
+	const char *key = (const char *)l->key;
+	char path[PATH_MAX];
+
+	if (atom_load_relaxed(&l->writes_back))
+		file_system_write_back(file_key_path(key, l->key_len, path) ? path : key);
+}

@@ -1,0 +1,376 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Tests of range_lock.c, and through it of byte_range.c and holder_record.c. tests/nfs uses real NFS. */
+#define _GNU_SOURCE
+#include "lib/file_lock/hidden/range_lock.h"
+
+#include <fcntl.h>
+#include <linux/posix_acl.h>
+#include <linux/posix_acl_xattr.h>
+#include <stdarg.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <sys/xattr.h>
+
+#include "tests/lib/file/fake_mount.h"
+#include "tests/skip.h"
+
+#define READ true
+#define WRITE false
+#define JOB 9u /* the id of a job without a home */
+
+static struct range_lock locks[3];
+static struct range_obstacle obstacle;
+static struct flock calls[3];
+static unsigned n_calls, failures;
+static int failure, create_error;
+static void (*before_link)(void);
+static bool server_forgets, daemon_is_silent;
+
+int fcntl(int fd, int command, ...)
+{
+	va_list rest;
+
+	va_start(rest, command);
+	struct flock *bytes = va_arg(rest, struct flock *);
+
+	va_end(rest);
+	if (command == F_OFD_SETLK) {
+		calls[n_calls++ % ARRAY_LEN(calls)] = *bytes;
+		while (daemon_is_silent)
+			syscall(SYS_ppoll, NULL, 0, NULL, NULL, 0);
+		if (failures && failures--) {
+			errno = failure;
+			return -1;
+		}
+		if (server_forgets)
+			return 0;
+	}
+	return (int)syscall(SYS_fcntl, fd, command, bytes);
+}
+
+/* Not every file system of /tmp accepts O_DIRECT as NFS does. */
+int open(const char *path, int flags, ...)
+{
+	errno = create_error;
+	return flags & O_CREAT && create_error ? -1 : (int)syscall(SYS_openat, AT_FDCWD, path, flags & ~O_DIRECT, 0600);
+}
+
+int __open_2(const char *path, int flags); /* what _FORTIFY_SOURCE calls instead */
+int __open_2(const char *path, int flags)
+{
+	return open(path, flags);
+}
+
+int link(const char *from, const char *to)
+{
+	void (*function)(void) = before_link;
+
+	before_link = NULL;
+	if (function)
+		function();
+	return linkat(AT_FDCWD, from, AT_FDCWD, to, 0);
+}
+
+int usleep(useconds_t us)
+{
+	(void)us;
+	return 0;
+}
+
+static int acquire_file(const char *name, unsigned slot, uint64_t id, bool is_shared)
+{
+	struct range_request request = { .path = below_top(name),
+					 .service = { id == JOB ? SERVICE_JOB : SERVICE_POOL, id, 0, "" },
+					 .need = RANGE_ON_TOP,
+					 .is_shared = is_shared };
+
+	return range_lock_acquire(&request, &locks[slot], &obstacle);
+}
+
+static int acquire(unsigned slot, uint64_t id, bool is_shared)
+{
+	return acquire_file("a/b/f", slot, id, is_shared);
+}
+
+static bool release(unsigned slot)
+{
+	return range_lock_release(&locks[slot], true);
+}
+
+static uint64_t stamp_of_turn(uint64_t id, bool is_shared)
+{
+	cr_assert_eq(acquire(0, id, is_shared), 0);
+	cr_expect(release(0));
+	return locks[0].stamp;
+}
+
+static bool follow_advice(void)
+{
+	return shell(strrchr(obstacle.why, ':') + 2);
+}
+
+TestSuite(range_lock, .init = make_top, .fini = remove_top);
+
+Test(range_lock, two_services_conflict_unless_both_read)
+{
+	static const char *const kinds[] = { "ext4 a rw", "nfs4 s:/ rw", "lustre s:/l rw,flock" };
+
+	for (unsigned i = 0; i < 8 * ARRAY_LEN(kinds); i++) {
+		bool holder_reads = i & 1, other_reads = i & 2;
+		uint64_t holder = i & 4 ? 1 : 2;
+
+		mount_as(kinds[i / 8]);
+		cr_assert_eq(acquire(0, holder, holder_reads), 0);
+		cr_expect_eq(acquire(1, 3 - holder, other_reads), holder_reads && other_reads ? 0 : -EBUSY, "case %u",
+			     i);
+		cr_expect(release(0) && release(1));
+	}
+}
+
+Test(range_lock, other_files_and_holders_of_one_service_do_not_conflict)
+{
+	cr_expect_eq(acquire(0, 1, WRITE), 0);
+	cr_expect_eq(acquire(1, 1, WRITE), 0);
+	cr_expect_eq(acquire_file("a/b/g", 2, 2, WRITE), 0);
+}
+
+Test(range_lock, all_permits_of_a_service_are_held_at_once_and_each_excludes_other_services)
+{
+	struct range_request request = { below_top("a/b/f"), { SERVICE_POOL, 1, 0, "" }, RANGE_ON_TOP, .permits = 9 };
+	struct range_request test = { request.path, request.service, RANGE_ON_TOP, READ, .only_tests = true };
+	struct range_lock permits[9];
+
+	for (request.permit = 0; request.permit < request.permits; request.permit++)
+		cr_assert_eq(range_lock_acquire(&request, &permits[request.permit], &obstacle), 0);
+	cr_expect_eq(range_lock_acquire(&test, &locks[1], &obstacle), 0);
+	for (size_t i = 0; i < ARRAY_LEN(permits); i++) {
+		cr_expect(acquire(0, 2, READ) == -EBUSY && acquire(0, 2, WRITE) == -EBUSY);
+		cr_expect(range_lock_release(&permits[i], true));
+	}
+	cr_expect_eq(acquire(0, 2, WRITE), 0);
+}
+
+Test(range_lock, the_ranges_and_the_contents_never_change)
+{
+	const char *below = below_top("a/b/f") + strlen(top);
+	uint64_t file = hash_bytes(0, below, strlen(below)), service = hash_mix(1 ^ hash_mix(9)), words[512] = { 0 };
+	off_t own = (off_t)(file >> 40 << 39 | service >> 28 << 2), lap = (off_t)1 << 38;
+
+	cr_assert_eq(acquire(0, 1, WRITE), 0);
+	cr_expect_eq(n_calls, 3);
+	cr_expect(calls[0].l_type == F_RDLCK && calls[0].l_start == own + 4 && calls[0].l_len == lap - 4);
+	cr_expect(calls[1].l_type == F_WRLCK && calls[1].l_start == own && calls[1].l_len == 1);
+	cr_expect(calls[2].l_type == F_WRLCK && calls[2].l_start == own + lap && calls[2].l_len == 1);
+	cr_assert_gt(read(open(SHARED_LOCK_FILE, O_RDONLY), words, sizeof(words)), 0);
+	cr_expect_str_eq((char *)words, "paxshm-locks 1\n");
+	const uint64_t *record = &words[4 + file % 127 * 4];
+
+	cr_expect(record[0] == file && record[1] == service && record[3] == (1ull << 32 | geteuid()));
+}
+
+Test(range_lock, a_holder_locks_the_shared_lock_files_below_the_top_too)
+{
+	cr_assert(shell("chmod 777 a"));
+	cr_assert_eq(acquire(0, 1, WRITE), 0);
+	cr_assert(shell("chmod 755 a"));
+	cr_expect_eq(acquire(1, 2, WRITE), -EBUSY);
+	cr_expect_eq(obstacle.user, geteuid());
+}
+
+Test(range_lock, only_those_who_can_write_the_directory_can_open_the_file)
+{
+	stamp_of_turn(1, WRITE);
+	cr_expect(shell("[ $(stat -c %a .paxshm-locks) = 600 ] && rm .paxshm-locks && chmod 775 ."));
+	stamp_of_turn(1, WRITE);
+	cr_expect(shell("[ $(stat -c %a .paxshm-locks) = 660 ]"));
+}
+
+Test(range_lock, the_mode_follows_a_directory_that_is_opened_unless_the_file_is_a_private_one)
+{
+	stamp_of_turn(1, WRITE);
+	cr_assert(shell("chmod 775 ."));
+	stamp_of_turn(1, WRITE);
+	cr_expect(shell("[ $(stat -c %a .paxshm-locks) = 660 ]"));
+	cr_assert(shell("echo secret >.paxshm-locks && chmod 600 .paxshm-locks"));
+	stamp_of_turn(1, WRITE);
+	cr_expect(shell("[ $(stat -c %a .paxshm-locks) = 600 ] && : >.paxshm-locks && ln .paxshm-locks private"));
+	stamp_of_turn(1, WRITE);
+	cr_expect(shell("[ $(stat -c %a private) = 600 ]"));
+}
+
+Test(range_lock, the_writers_of_an_acl_can_open_the_file)
+{
+	struct {
+		struct posix_acl_xattr_header header;
+		struct posix_acl_xattr_entry entries[5];
+	} acl = { { POSIX_ACL_XATTR_VERSION },
+		  { { ACL_USER_OBJ, 7, 0 },
+		    { ACL_USER, 7, geteuid() },
+		    { ACL_GROUP_OBJ, 5, 0 },
+		    { ACL_MASK, 7, 0 },
+		    { ACL_OTHER, 5, 0 } } };
+
+	if (setxattr(".", "system.posix_acl_access", &acl, sizeof(acl), 0) < 0)
+		SKIP_AFTER(remove_top, "/tmp has no ACLs");
+	stamp_of_turn(1, WRITE);
+	cr_assert_eq(getxattr(SHARED_LOCK_FILE, "system.posix_acl_access", &acl, sizeof(acl)), sizeof(acl));
+	cr_expect(acl.entries[1].e_perm == 6 && acl.entries[2].e_perm == 0 && acl.entries[4].e_perm == 0);
+}
+
+Test(range_lock, a_strange_file_is_refused_or_left_unchanged)
+{
+	cr_assert(shell("echo data >victim && ln -s victim .paxshm-locks"));
+	cr_assert_eq(acquire(0, 1, WRITE), -EHOSTDOWN);
+	cr_assert(follow_advice() && shell("mkfifo .paxshm-locks"));
+	cr_assert_eq(acquire(0, 1, WRITE), -EHOSTDOWN);
+	cr_assert(follow_advice() && shell("ln victim .paxshm-locks"));
+	cr_expect_neq(stamp_of_turn(1, WRITE), stamp_of_turn(1, WRITE));
+	cr_expect(shell("echo data | cmp - victim && : >victim"));
+	stamp_of_turn(1, WRITE);
+	cr_expect(shell("[ ! -s victim ]"));
+}
+
+Test(range_lock, the_stamp_changes_when_another_service_has_written)
+{
+	uint64_t stamp = stamp_of_turn(1, WRITE);
+
+	cr_expect_eq(stamp_of_turn(1, READ), stamp);
+	for (int i = 0; i < 2; i++) {
+		stamp_of_turn(2, WRITE);
+		cr_expect_neq(stamp_of_turn(1, READ), stamp);
+		stamp = locks[0].stamp;
+	}
+}
+
+Test(range_lock, on_lustre_the_file_stays_empty)
+{
+	mount_as("lustre s:/l rw,flock");
+	cr_expect_eq(stamp_of_turn(1, WRITE), stamp_of_turn(2, WRITE));
+	cr_expect(shell("[ -f .paxshm-locks ] && [ ! -s .paxshm-locks ]"));
+}
+
+Test(range_lock, a_release_reports_a_lock_that_another_service_has_taken)
+{
+	server_forgets = true;
+	cr_assert_eq(acquire(1, 1, WRITE), 0);
+	cr_expect(range_lock_is_held(&locks[1]));
+	stamp_of_turn(2, WRITE);
+	cr_expect_not(release(1));
+}
+
+Test(range_lock, passing_errors_are_retried_and_lasting_ones_take_nothing)
+{
+	failure = ESTALE;
+	failures = 3;
+	stamp_of_turn(1, WRITE);
+	failures = 1000;
+	cr_expect_eq(acquire(0, 1, WRITE), -EIO);
+	cr_expect_null(locks[0].holds);
+}
+
+Test(range_lock, a_full_disk_is_explained)
+{
+	create_error = EDQUOT;
+	cr_expect_eq(acquire(0, 1, WRITE), -EHOSTDOWN);
+	cr_expect(strstr(obstacle.why, "quota"));
+}
+
+Test(range_lock, a_forked_child_neither_keeps_nor_releases_the_lock)
+{
+	int ends[2];
+
+	cr_assert(acquire(0, 1, WRITE) == 0 && pipe(ends) == 0);
+	pid_t child = fork();
+
+	if (child == 0) {
+		close(ends[1]);
+		_exit((int)read(ends[0], ends, 1));
+	}
+	release(0);
+	cr_expect_eq(acquire(1, 2, WRITE), 0);
+	close(ends[1]);
+	waitpid(child, NULL, 0);
+	release(1);
+	mount_as("gpfs g rw");
+	cr_assert(shell("rm .paxshm-locks") && acquire(0, 1, WRITE) == 0);
+	if ((child = fork()) == 0)
+		_exit(release(0));
+	waitpid(child, NULL, 0);
+	cr_expect_eq(acquire(1, 2, WRITE), -EBUSY);
+}
+
+Test(range_lock, without_locks_a_writer_has_a_holder_file)
+{
+	mount_as("gpfs g rw");
+	cr_assert_eq(acquire(0, 1, WRITE), 0);
+	cr_expect(shell("grep -qx 'paxshm-holder 1 [0-9a-f]\\{16\\}' .paxshm-locks-????????????????"));
+	cr_expect_eq(acquire(1, 2, READ), -EBUSY);
+	cr_expect_eq(acquire(1, 2, WRITE), -EBUSY);
+	cr_expect_eq(acquire(1, JOB, WRITE), -ENOLCK);
+	cr_expect(release(0));
+	stamp_of_turn(2, WRITE);
+	cr_expect_eq(n_calls, 0);
+}
+
+Test(range_lock, a_holder_file_stays_for_its_service_or_until_it_is_removed)
+{
+	mount_as("gpfs g rw");
+	cr_assert_eq(acquire(0, 1, WRITE), 0);
+	range_lock_release(&locks[0], false);
+	cr_expect_eq(acquire(1, 2, WRITE), -EBUSY);
+	stamp_of_turn(1, WRITE);
+	cr_assert_eq(acquire(0, 2, WRITE), 0);
+	cr_assert_eq(acquire(1, 1, WRITE), -EBUSY);
+	cr_assert(obstacle.is_holder_file && follow_advice());
+	cr_assert_eq(acquire(1, 1, WRITE), 0);
+	cr_expect_not(release(0));
+	cr_expect_eq(acquire(0, 2, WRITE), -EBUSY);
+}
+
+static void take_other_turn(void)
+{
+	stamp_of_turn(2, WRITE);
+}
+
+Test(range_lock, a_turn_just_before_the_holder_file_changes_the_stamp)
+{
+	mount_as("gpfs g rw");
+	uint64_t stamp = stamp_of_turn(1, WRITE);
+
+	before_link = take_other_turn;
+	cr_assert_eq(acquire(1, 1, WRITE), 0);
+	cr_expect_neq(locks[1].stamp, stamp);
+	cr_expect(release(1));
+}
+
+Test(range_lock, nodes_with_and_without_locks_exclude_each_other)
+{
+	mount_as("nfs4 s:/ rw");
+	cr_assert_eq(acquire(0, 1, WRITE), 0);
+	mount_as("nfs4 s:/ rw,nolock");
+	cr_expect_eq(acquire(1, 2, WRITE), -EHOSTDOWN);
+	cr_expect_eq(acquire(1, 2, WRITE), -EHOSTDOWN);
+	mount_as("nfs4 s:/ rw");
+	release(0);
+	cr_assert_eq(acquire(0, 1, WRITE), 0);
+	mount_as("nfs4 s:/ rw,nolock");
+	cr_expect_eq(acquire(1, 2, WRITE), -EBUSY);
+	release(0);
+	cr_expect_eq(acquire(1, 2, WRITE), 0);
+	mount_as("nfs4 s:/ rw");
+	cr_expect_eq(acquire(0, 1, READ), -EBUSY);
+}
+
+Test(range_lock, a_lock_daemon_that_falls_silent_is_given_up, .timeout = 60)
+{
+	mount_as("nfs s:/ rw");
+	cr_assert_eq(acquire(0, 2, READ), 0);
+	cr_expect_eq(acquire(1, 1, WRITE), -EBUSY);
+	release(0);
+	stamp_of_turn(1, WRITE);
+	daemon_is_silent = true;
+	n_calls = 0;
+	cr_expect_eq(acquire(0, 1, WRITE), 0);
+	cr_expect_eq(acquire(1, 2, WRITE), -EBUSY);
+	cr_expect_eq(n_calls, 1);
+}
