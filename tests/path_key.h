@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* path_key: generates realistic keys: absolute paths of 60 to 250 bytes that differ only at their end. */
+/* path_key: generates realistic keys: paths of 60 to 250 bytes that differ only at their end. They are relative,
+ * because an absolute path is a file's key, whose lock takes a second key. */
 #ifndef PAXSHM_TESTS_PATH_KEY_H
 #define PAXSHM_TESTS_PATH_KEY_H
 
@@ -14,7 +15,7 @@ struct path_key {
 /* Returns the key with this number. Number 0 gives the shortest key, and 190 the longest. */
 static inline struct path_key path_key(unsigned number)
 {
-	static const char folder[] = "/scratch/climate/";
+	static const char folder[] = "research/climate/";
 	struct path_key key = { .len = 60 + number % 191 };
 	char name[24];
 	size_t name_len = (size_t)snprintf(name, sizeof(name), "/%u.nc", number);

@@ -4,10 +4,11 @@
  * changes (docs/dev/protocol.md): programs of all releases must exclude each other.
  *
  * A program may lock millions of files, so the process remembers only the heads of their paths, of which there are few:
- * the top-level directory of a short path, and what the key leaves out of a long one.
+ * what the key leaves out of a long path, and the first component of a relative one.
  */
 #include "lib/file/file_key.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdatomic.h>
@@ -94,6 +95,8 @@ static struct head *head_find(uint64_t hash)
 /* Two threads may both add a head, or both count it, which is harmless. Neither returns before it is counted. */
 int file_key_remember(const char *path)
 {
+	if (*path == '/' && strlen(path) <= WHOLE_MAX)
+		return 0;
 	size_t len = head_len(path, strlen(path));
 	uint64_t hash = fnv1a(path, len);
 	struct head *head = head_find(hash);
@@ -113,10 +116,25 @@ int file_key_remember(const char *path)
 	return 0;
 }
 
+static bool is_shortened(const char *key, size_t len)
+{
+	if (len <= DOTS_LEN + HASH_LEN || memcmp(key, "...", DOTS_LEN) != 0 || key[len - HASH_LEN] != '#')
+		return false;
+	for (size_t i = len - HASH_LEN + 1; i < len; i++)
+		if (!isxdigit((unsigned char)key[i]))
+			return false;
+	return true;
+}
+
+bool key_is_path(const void *key, size_t len)
+{
+	const char *text = key;
+
+	return len && (*text == '/' || is_shortened(text, len)) && !memchr(text, '\0', len);
+}
+
 static bool path_of_shortened(const char *key, size_t len, char ret_path[PATH_MAX])
 {
-	if (len < DOTS_LEN + HASH_LEN || memcmp(key, "...", DOTS_LEN) != 0 || key[len - HASH_LEN] != '#')
-		return false;
 	size_t tail_len = len - DOTS_LEN - HASH_LEN;
 	char digits[HASH_LEN] = "";
 
@@ -128,10 +146,10 @@ static bool path_of_shortened(const char *key, size_t len, char ret_path[PATH_MA
 
 bool file_key_path(const char *key, size_t len, char ret_path[PATH_MAX])
 {
+	if (!key_is_path(key, len))
+		return false;
 	if (*key != '/')
 		return path_of_shortened(key, len, ret_path);
-	if (len > WHOLE_MAX || !head_find(fnv1a(key, head_len(key, len))))
-		return false;
 	memcpy(ret_path, key, len);
 	ret_path[len] = '\0';
 	return true;
@@ -140,5 +158,5 @@ bool file_key_path(const char *key, size_t len, char ret_path[PATH_MAX])
 /* The head of a relative path is its first component, and so not that of any absolute path. */
 bool file_key_may_be_path(const char *key, size_t len)
 {
-	return strlen(key) == len && (*key == '/' || head_find(fnv1a(key, head_len(key, len))));
+	return strlen(key) == len && head_find(fnv1a(key, head_len(key, len)));
 }

@@ -15,8 +15,12 @@
  * -ENOTDIR, -EACCES, and others of readlink(2) and getcwd(3). */
 int path_resolve(const char *path, char ret[PATH_MAX]);
 
-/* The same, but it bypasses the NFS client's cache of present and absent names. This costs a round trip for each
- * directory of the path. Later calls, such as open(2), see what this one saw. */
+/* The same for an absolute path, which is copied as it is if it can name no file that this user reaches. Returns 0, or
+ * an error of the file system that may pass. */
+int path_resolve_if_possible(const char *path, char ret[PATH_MAX]);
+
+/* As path_resolve(), but it bypasses the NFS client's cache of present and absent names. This costs a round trip for
+ * each directory of the path. Later calls, such as open(2), see what this one saw. */
 int path_resolve_now(const char *path, char ret[PATH_MAX]);
 
 /* As path_resolve_now(), but it stops with -ENOENT at the first component that does not exist. */

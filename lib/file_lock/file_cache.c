@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "lib/file_lock/file_cache.h"
 
+#include <stdio.h>
+
 #include "lib/file/file_system.h"
 #include "lib/file/path.h"
 #include "lib/file_lock/file_exclusion.h"
-#include "lib/private.h"
 
 #define REMEMBERED 16384u
 
@@ -14,12 +15,6 @@ enum { WRITES_BACK = 1, HAS_TICKED = 2, FLAGS = WRITES_BACK | HAS_TICKED };
  * per process, because a new handle must not make a warm acquire wait for the server. */
 static uint64_t refreshed[REMEMBERED];
 static uint64_t refreshed_streaks[REMEMBERED]; /* the same for streaks, by the hash of the key */
-
-void paxshm_take_for_path(const char *key)
-{
-	if (*key && !file_key_may_be_path(key, strlen(key)))
-		(void)file_key_remember(key);
-}
 
 /* Returns the first token of the delegation, or 0 if the agent granted a shared lock or a permit without a gate. */
 static uint64_t base_of(const struct paxshm_lock_handle *l)
@@ -33,15 +28,21 @@ static uint64_t streak_of(const struct paxshm_lock_handle *l)
 	return l->streak_token == atom_load_relaxed(&l->token) ? l->streak : 0;
 }
 
-/* Returns a number that changes if the lock was held at another path or through another service, or 0 if that is
- * unknown. Another path of this host, which may have a cache of its own, uses tokens of the second key only. */
-static uint64_t others_of(const struct paxshm_lock_handle *l, uint64_t (*id_of)(const struct paxshm_lock_handle *))
+/* Returns a number that changes if a later key of the file was held without this one, or through another service, or 0
+ * if that is unknown. Another path of this host, which may have a cache of its own, uses tokens of that key only. */
+static uint64_t others_of(const struct paxshm_lock_handle *l, const struct paxshm_lock_handle *later,
+			  uint64_t (*id_of)(const struct paxshm_lock_handle *))
 {
-	const struct paxshm_lock_handle *second = l->file->second;
-	uint64_t id = id_of(second),
-		 lead = l->mode == PAXSHM_EX ? second->token - base_of(second) - (l->token - base_of(l)) : 0;
+	uint64_t id = id_of(later),
+		 lead = l->mode == PAXSHM_EX ? later->token - base_of(later) - (l->token - base_of(l)) : 0;
 
 	return id ? hash_mix(id ^ hash_mix(lead ^ l->file->range.stamp)) : 0;
+}
+
+/* Combines two ids, of which 0 is unknown. */
+static uint64_t combine(uint64_t id, uint64_t other)
+{
+	return id && other ? hash_mix(id ^ other) : 0;
 }
 
 /* Returns a hash of the session, the key and the id of its delegation or streak, or 0 if that id is 0. */
@@ -49,20 +50,31 @@ static uint64_t record_of(const struct paxshm_lock_handle *l, uint64_t (*id_of)(
 {
 	uint64_t id = id_of(l);
 
-	if (id && l->file) {
-		uint64_t others = others_of(l, id_of);
-
-		id = others ? id ^ others : 0;
-	}
+	if (l->file)
+		id = combine(id, others_of(l, l->file->second, id_of));
+	if (l->file && l->file->link)
+		id = combine(id, others_of(l, l->file->link->key, id_of));
 	if (id && l->is_plain)
 		id = hash_mix(id);
 	return id ? hash_bytes(hash_mix(l->session->serial) ^ id, l->key, l->key_len) & ~(uint64_t)FLAGS : 0;
 }
 
-/* For a plain key, this fills in `path`. */
-static uint64_t refresh(const struct paxshm_lock_handle *l, char path[PATH_MAX])
+/* Returns false if a plain key names no file. The handle of a private job has no `file`. */
+static bool resolve(const struct paxshm_lock_handle *l, const char *written, char ret[PATH_MAX])
 {
-	if (l->is_plain && path_resolve_existing((const char *)l->key, path) < 0)
+	if (l->is_plain)
+		return path_resolve_existing((const char *)l->key, ret) == 0;
+	if (l->file || path_resolve(written, ret) < 0)
+		snprintf(ret, PATH_MAX, "%s", l->file ? l->file->path : written);
+	return true;
+}
+
+/* `written` is the result of file_key_path(), unless the key is plain. */
+static uint64_t refresh(const struct paxshm_lock_handle *l, const char *written)
+{
+	char path[PATH_MAX];
+
+	if (!resolve(l, written, path))
 		return 0;
 	path_refresh(path);
 	unsigned properties = file_system_properties(path);
@@ -77,14 +89,14 @@ static uint64_t refresh(const struct paxshm_lock_handle *l, char path[PATH_MAX])
 }
 
 /* Refreshes unless this process has done so in the same streak. Returns the flags. */
-static uint64_t refresh_once_in_streak(const struct paxshm_lock_handle *l, char path[PATH_MAX])
+static uint64_t refresh_once_in_streak(const struct paxshm_lock_handle *l, const char *written)
 {
 	uint64_t streak = record_of(l, streak_of);
 	uint64_t *entry = &refreshed_streaks[hash_bytes(0, l->key, l->key_len) % REMEMBERED];
 	uint64_t last = atom_load_acquire(entry);
 
 	if (!streak || (last & ~(uint64_t)FLAGS) != streak) {
-		last = streak | refresh(l, path);
+		last = streak | refresh(l, written);
 		if (streak)
 			atom_store_release(entry, last);
 	}
@@ -97,7 +109,7 @@ void file_cache_refresh(struct paxshm_lock_handle *l)
 	char path[PATH_MAX];
 
 	l->is_plain = !file_key_path(key, l->key_len, path);
-	if (l->is_name || (l->is_plain && (l->is_auxiliary || !file_key_may_be_path(key, l->key_len))))
+	if (l->is_name || l->is_auxiliary || (l->is_plain && !file_key_may_be_path(key, l->key_len)))
 		return;
 	uint64_t *entry = &refreshed[l->gate % REMEMBERED], last = atom_load_acquire(entry);
 	uint64_t delegation = record_of(l, base_of);

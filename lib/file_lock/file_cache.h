@@ -5,13 +5,13 @@
  *
  * No other host can have held the lock within one delegation, so a process refreshes once in each. The first token of a
  * delegation identifies it. In a pool it refreshes once in each streak, which is a series of delegations that no other
- * host has interrupted (the agent's streak.c). The same must hold for the file's second key, and no other lock service
+ * host has interrupted (the agent's streak.c). The same must hold for the file's later keys, and no other lock service
  * may have had the byte-range locks (file_exclusion.h).
  *
  * Each release writes back, because the agent may give an idle lock away at any time. For a holder that dies, the
  * kernel writes back the files that it had open, before the agent learns of the death.
  *
- * A plain key that names an existing file gets the same care, but no second key. Whether it does is decided once in
+ * A relative path that names an existing file gets the same care, but no second key. Whether it does is decided once in
  * each delegation, so that the warm path of other keys has no system call.
  *
  * These calls may wait for the file server, so the caller holds no mutex and is not inside the handle's bias.

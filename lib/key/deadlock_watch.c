@@ -75,8 +75,11 @@ static void collect_holds(const struct paxshm_session *s, struct wait_report *re
 		if (!is_held_by_this_thread(l))
 			continue;
 		add_if_wanted(report, l, l->thread);
-		if (file_exclusion_keys(l) == 2)
-			add_if_wanted(report, l->file->second, l->thread);
+		if (file_exclusion_keys(l) < 2)
+			continue;
+		add_if_wanted(report, l->file->second, l->thread);
+		if (l->file->link && l->file->link->is_granted)
+			add_if_wanted(report, l->file->link->key, l->thread);
 	}
 	for (unsigned i = 0; i < d->n_enclosing && report->n_holds < WAIT_HOLDS_MAX; i++)
 		report->holds[report->n_holds++] = d->enclosing[i];

@@ -35,7 +35,7 @@ struct paxshm_lock_handle *handle_new(struct paxshm_session *s, const void *key,
 	l->session = s;
 	l->mine = s->mine;
 	l->bias = (struct bias){ .thread = BIAS_NOBODY, .shared = BIAS_DEFERRED };
-	l->is_file = key_is_of_file(key, len) && files_are_shared(s);
+	l->is_file = key_is_path(key, len) && files_are_shared(s);
 	l->thread = thread;
 	l->key_len = (uint32_t)len;
 	memcpy(l->key, key, len);

@@ -35,12 +35,11 @@ struct paxshm_lock_handle { /* the uncontended path needs the first two cache li
 	uint32_t queued;     /* `gate_count` of the last acquisition during which others waited; 0: none */
 	bool died;           /* the previous exclusive holder died while it held the lock */
 	bool writes_back;    /* atomic: the key is that of a file which each release must write back (file_cache.h) */
-	bool is_file;        /* the key has the form of a file's, and the job is not private. Written once */
+	bool is_file;        /* key_is_path(), and the job is not private. Written once */
 	struct share_note *note;     /* PR: its note if it shares the lock without the agent (local_share.h), or NULL */
 	uint32_t place;              /* the index of the note that it used last */
 	uint64_t refreshed;          /* what file_cache_refresh_is_due() compares with; 0: nothing */
-	struct file_exclusion *file; /* atomic; set once, when the path of such a key is known: file_exclusion.h */
-	uint64_t pathless;           /* atomic: 1 + file_key_heads when that path was found to be unknown */
+	struct file_exclusion *file; /* atomic; set once, at the first acquire of such a key: file_exclusion.h */
 	/* Rarely used. */
 	uint64_t partner;              /* of a file's two keys: the field of that name in struct ring_request */
 	uint64_t claim;                /* PR without a note: the agent's number of this request */
@@ -52,7 +51,7 @@ struct paxshm_lock_handle { /* the uncontended path needs the first two cache li
 	uint8_t told_wanted; /* atomic: the enum name_state that EVENT_WANTED reported; 0: there was no such event */
 	bool is_name;        /* the key is a name's. Written once: by paxshm_name_ref() */
 	bool is_auxiliary;   /* made by handle_ref(), or a file's second key. Written once */
-	bool is_plain;       /* at the last refresh, the key was not known as a file's (file_cache.h) */
+	bool is_plain;       /* at the last refresh, file_key_path() had no path for the key (file_cache.h) */
 	uint16_t limit;      /* of a semaphore; 0: the key is a lock's. Written once: by paxshm_semaphore_ref() */
 	const struct name_report *report;    /* sent with the request while a name is being registered */
 	struct paxshm_lock_handle *of_value; /* atomic: the job's lock of a file's value (value.c), or NULL */

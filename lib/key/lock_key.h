@@ -2,7 +2,7 @@
 /*
  * lock_key: acquires and releases one key, from a process of this host (local_wait.h) or through the agent.
  *
- * Used by: lock.c for a handle's own key, and file_exclusion.c for a file's second key.
+ * Used by: lock.c for a handle's own key, and lib/file_lock for the keys of a file.
  */
 #ifndef PAXSHM_LIB_KEY_LOCK_KEY_H
 #define PAXSHM_LIB_KEY_LOCK_KEY_H

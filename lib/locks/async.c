@@ -3,7 +3,7 @@
 
 #include "shm/session/ring.h"
 #include "lib/key/agent_grant.h"
-#include "lib/file_lock/file_exclusion.h"
+#include "lib/file_lock/file_sequence.h"
 #include "lib/key/timing.h"
 #include "lib/session/lease.h"
 #include "lib/session/owner.h"
@@ -51,11 +51,10 @@ static bool send_first(struct paxshm_session *s)
 	if (ring_room(s->rings) <= RING_RESERVE)
 		return false;
 	if (a->stage == ASYNC_UNSENT) {
-		bool has_key = file_exclusion_keys(a->handle);
+		const struct paxshm_lock_handle *l = a->handle;
+		struct paxshm_acquire how = l->file ? file_sequence_options(l, &a->how) : a->how;
 
-		agent_grant_request(has_key ? a->handle->file->second : a->handle, &a->how, a->how.mode, &request);
-		request.flags |=
-			has_key && !(a->how.flags & PAXSHM_NOWAIT) ? REQUEST_RETURN : 0; /* see acquire_second() */
+		agent_grant_request(l->file ? l->file->step.key : l, &how, how.mode, &request);
 		request.call = slot;
 	} else {
 		request = call_cancel_request(slot, a->withdrawn);
@@ -234,7 +233,7 @@ uint64_t async_tend(struct paxshm_session *s)
 static void give_back_file(struct paxshm_lock_handle *l)
 {
 	pthread_mutex_unlock(&l->session->mutex);
-	file_exclusion_give_back(l);
+	file_sequence_give_back(l);
 	pthread_mutex_lock(&l->session->mutex);
 }
 
@@ -266,7 +265,7 @@ static enum async_outcome finish(struct paxshm_session *s, unsigned slot, int rc
 	atom_store_relaxed(&s->async.count, s->async.count - 1);
 	bool is_fatal = rc == -ENETUNREACH && a->how.no_quorum == PAXSHM_FAIL;
 
-	if (rc && file_exclusion_keys(l))
+	if (rc && l->file)
 		give_back_file(l);
 	handle_leave_locked(l, rc == 0);
 	return is_fatal ? ASYNC_FATAL : ASYNC_EVENT;
@@ -296,59 +295,52 @@ static enum async_outcome ask_again(struct paxshm_session *s, unsigned slot)
 {
 	s->calls.slots[slot].state = CALL_WAITING;
 	s->async.acquires[slot].stage = ASYNC_UNSENT;
-	s->async.acquires[slot].begins_anew = false;
 	post(s, slot);
 	return ASYNC_NONE;
 }
 
-/* Takes the next step for a file whose key is held. Returns as file_exclusion_try_range(). */
-static int go_on_with_file(struct async_acquire *a, const struct ring_completion *answer)
-{
-	struct paxshm_lock_handle *l = a->handle;
-
-	if (file_exclusion_keys(l) == 1) {
-		int rc = agent_grant_result(l->file->second, a->how.mode, answer);
-
-		if (rc == -ENETUNREACH && a->how.no_quorum == PAXSHM_RETRY && !(a->how.flags & PAXSHM_NOWAIT))
-			return -EAGAIN;
-		if (rc)
-			return rc;
-		agent_grant_accept(l->file->second, answer);
-		file_exclusion_count_key(l);
-	}
-	if (a->withdrawn == -ECANCELED)
-		return -ECANCELED;
-	pthread_mutex_unlock(&l->session->mutex);
-	int rc = file_exclusion_try_range(l, &a->how);
-
-	pthread_mutex_lock(&l->session->mutex);
-	return rc;
-}
-
-/* The call stays answered while the mutex is released, so other threads can only withdraw the acquire. */
-static enum async_outcome act_on_file(struct paxshm_session *s, unsigned slot, struct paxshm_event *event)
+/* Reports the result of a file's step, and starts the next one. The call stays answered while the mutex is released, so
+ * other threads can only withdraw the acquire. */
+static enum async_outcome follow_sequence(struct paxshm_session *s, unsigned slot, int result,
+					  struct paxshm_event *event)
 {
 	struct async_acquire *a = &s->async.acquires[slot];
-	int rc = a->begins_anew ? a->withdrawn : go_on_with_file(a, &s->calls.slots[slot].answer);
+	const struct file_step *step = &a->handle->file->step;
 
-	if (a->begins_anew && rc == 0)
+	pthread_mutex_unlock(&s->mutex);
+	file_sequence_step(a->handle, &a->how, result);
+	pthread_mutex_lock(&s->mutex);
+
+	bool has_ended = step->kind == FILE_HELD || step->kind == FILE_FAILED;
+
+	if (has_ended || a->withdrawn) {
+		struct ring_completion answer = s->calls.slots[slot].answer;
+		int rc = has_ended && a->withdrawn != -ECANCELED ? step->error : a->withdrawn;
+
+		call_free(s, slot);
+		return finish(s, slot, rc, &answer, event);
+	}
+	if (step->kind == FILE_ASK)
 		return ask_again(s, slot);
-	if (rc == -EAGAIN) {
-		give_back_file(a->handle);
-		a->begins_anew = true;
-	}
-	bool pauses = rc == -EAGAIN || rc == -EINPROGRESS;
+	a->stage = ASYNC_PARKED;
+	a->pause_ns = step->until_ns;
+	wake_by(s, a->pause_ns);
+	return ASYNC_NONE;
+}
 
-	if (pauses && !a->withdrawn) {
-		a->stage = ASYNC_PARKED;
-		a->pause_ns = sys_now_ns() + file_exclusion_pause_ns(a->handle);
-		wake_by(s, a->pause_ns);
-		return ASYNC_NONE;
-	}
-	struct ring_completion answer = s->calls.slots[slot].answer;
+/* Returns the result of a file's pause, or of the request for one of its later keys. The sequence checks the lease of
+ * such a key itself. A pause that the deadline has ended allows one more try. */
+static int result_of_later_step(const struct async_acquire *a, const struct ring_completion *answer)
+{
+	const struct file_step *step = &a->handle->file->step;
 
-	call_free(s, slot);
-	return finish(s, slot, pauses || a->withdrawn == -ECANCELED ? a->withdrawn : rc, &answer, event);
+	if (step->kind != FILE_ASK)
+		return a->withdrawn == -ECANCELED ? -ECANCELED : 0;
+	int rc = agent_grant_result(step->key, a->how.mode, answer);
+
+	if (rc == 0)
+		agent_grant_accept(step->key, answer);
+	return rc;
 }
 
 static enum async_outcome act_on_answer(struct paxshm_session *s, unsigned slot, struct paxshm_event *event)
@@ -358,15 +350,14 @@ static enum async_outcome act_on_answer(struct paxshm_session *s, unsigned slot,
 
 	unpost(s, slot); /* an unsent CANCEL would otherwise cancel the next request in this slot */
 	call_withhold(s, slot, false);
-	if (file_exclusion_keys(a->handle) || a->begins_anew)
-		return act_on_file(s, slot, event);
+	if (a->handle->file && a->handle->file->step.key != a->handle)
+		return follow_sequence(s, slot, result_of_later_step(a, &c->answer), event);
 	int result = agent_grant_result(a->handle, a->how.mode, &c->answer);
 	int rc = a->withdrawn == -ECANCELED ? -ECANCELED : result ? result : judge_grant(s, a, &c->answer);
 
 	if (rc == 0 && a->handle->file && (rc = a->withdrawn) == 0) {
 		agent_grant_accept(a->handle, &c->answer);
-		file_exclusion_count_key(a->handle);
-		rc = ASK_AGAIN; /* for the second key */
+		return follow_sequence(s, slot, 0, event);
 	}
 	if (rc == AWAIT_LEASE) {
 		call_withhold(s, slot, true);

@@ -7,8 +7,7 @@
  *                   (answered) → UNSENT     the grant was lost before the program saw it: ask again
  *                   (answered) ⇄ PARKED     the host is suspended: the grant waits for the lease
  *
- * The lock of a file goes through these stages for each of its two keys, and is then PARKED between its tries of the
- * byte-range locks (file_exclusion.h).
+ * The lock of a file goes through these stages for each of its keys, and is PARKED during its pauses (file_sequence.h).
  *
  * Nothing here waits for the agent, except async_close(). The descriptor of paxshm_fd() wakes the program: the agent
  * sends SOCKET_LOOK once for each time that the library sets session_rings.watch, and the timer covers deadlines and
@@ -32,7 +31,6 @@ struct async_acquire {
 	int32_t withdrawn; /* 0, -ETIMEDOUT or -ECANCELED */
 	uint8_t stage;     /* enum async_stage */
 	bool in_outbox;
-	bool begins_anew; /* it has given back the keys of a file */
 	struct wait_notice notice;
 };
 

@@ -4,6 +4,7 @@
 #define PAXSHM_LIB_LOCKS_LOCK_H
 
 #include "lib/file_lock/file_exclusion.h"
+#include "lib/file_lock/file_warm.h"
 #include "lib/key/local_share.h"
 
 /* A flag for lock_acquire_within(). The first acquire of a handle with `file` then ends when it has the key, and leaves
@@ -15,7 +16,7 @@ ALWAYS_INLINE enum local_lock lock_acquire_at_once(struct paxshm_lock_handle *l,
 						   struct paxshm_grant *grant)
 {
 	if (unlikely(l->is_file))
-		return file_exclusion_acquire_at_once(l, mode, grant);
+		return file_warm_acquire(l, mode, grant);
 	return mode == PAXSHM_EX ? local_lock_acquire(l, grant) : local_share_acquire(l, grant);
 }
 
@@ -28,7 +29,7 @@ ALWAYS_INLINE bool lock_release_at_once(struct paxshm_lock_handle *l)
 	if (unlikely(atom_load_relaxed(&l->depth) != 1))
 		return local_lock_release_once(l);
 	if (unlikely(l->is_file) && l->file)
-		return file_exclusion_release_at_once(l);
+		return file_warm_release(l);
 	return unlikely(atom_load_relaxed(&l->mode) != PAXSHM_EX) ? local_share_release(l) : local_lock_release(l);
 }
 
@@ -40,9 +41,9 @@ int lock_options_check(const struct paxshm_acquire *how);
 int lock_acquire_within(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, struct wait_limit wait_limit,
 			struct paxshm_grant *grant);
 
-/* Ends such an acquire. Returns as file_exclusion_complete(). */
+/* Ends such an acquire. Returns as file_wait_rest(). */
 int lock_complete(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, struct wait_limit wait_limit,
-		  struct paxshm_grant *grant);
+		  struct link_key **links_of_call, struct paxshm_grant *grant);
 
 /* Follows an acquire with ACQUIRE_OUTWAITS_MISSING that has failed with `rc`. After a wait for missing holders, it
  * returns 0, and *how and *wait_limit describe one more try. Otherwise it returns the result of the acquire. */

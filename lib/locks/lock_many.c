@@ -11,6 +11,7 @@
  * the order of the files' places. Callers may disagree even about those, so one that waits long there gives all back.
  */
 #include "lib/file/place.h"
+#include "lib/file_lock/file_sequence.h"
 #include "lib/key/agent_grant.h"
 #include "lib/locks/lock.h"
 #include "lib/private.h"
@@ -159,6 +160,7 @@ static size_t acquire_keys(struct wanted *all, size_t n, struct paxshm_acquire h
 static size_t complete_files(struct wanted *all, size_t n, const struct paxshm_acquire *how,
 			     struct wait_limit wait_limit, int *ret_rc)
 {
+	struct link_key *links = NULL;
 	size_t i = 0;
 
 	while (i < n && all[i].state == HELD)
@@ -175,7 +177,7 @@ static size_t complete_files(struct wanted *all, size_t n, const struct paxshm_a
 			return i;
 		}
 		brief.deadline_ns = MIN(wait_limit.deadline_ns, sys_now_ns() + FILES_PATIENCE_NS);
-		*ret_rc = lock_complete(w->handle, how, brief, &w->grant);
+		*ret_rc = lock_complete(w->handle, how, brief, &links, &w->grant);
 		w->state = *ret_rc ? NOT_HELD : HELD;
 		if (*ret_rc == -ETIMEDOUT && brief.deadline_ns < wait_limit.deadline_ns)
 			*ret_rc = -EAGAIN;
@@ -191,7 +193,7 @@ static void undo_all(struct wanted *all, size_t n)
 		if (all[n].state == HELD) {
 			lock_undo(all[n].handle);
 		} else if (all[n].state == KEY_HELD) {
-			file_exclusion_give_back(all[n].handle);
+			file_sequence_give_back(all[n].handle);
 			handle_leave(all[n].handle, false);
 		}
 		all[n].state = NOT_HELD;

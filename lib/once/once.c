@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * once: the key of a file, and work that is done once under that key. The agent knows nothing of either.
+ * once: work that is done once under the lock of a file, in the steps of marker.h. The agent knows nothing of it.
  */
 #include "lib/once/once.h"
 
@@ -9,7 +9,6 @@
 #include "lib/file/file_key.h"
 #include "lib/file/file_system.h"
 #include "lib/once/marker.h"
-#include "lib/file/path.h"
 #include "lib/job/job_names.h"
 #include "lib/job/pool_directory.h"
 #include "lib/key/agent_grant.h"
@@ -18,21 +17,6 @@
 #include "lib/session/files.h"
 #include "lib/session/lease.h"
 #include "lib/strerror.h"
-
-_Static_assert(PAXSHM_FILE_KEY_BYTES == FILE_KEY_BYTES && FILE_KEY_BYTES - 1 <= PAXSHM_VALUE_KEY_MAX,
-	       "a file can have a value");
-
-int paxshm_file_key(const char *path, char ret_key[PAXSHM_FILE_KEY_BYTES])
-{
-	char resolved[PATH_MAX];
-	int rc = path && ret_key ? path_resolve(path, resolved) : -EINVAL;
-
-	if (rc == 0)
-		rc = file_key_remember(resolved);
-	return rc < 0 ? rc : file_key_make(resolved, ret_key);
-}
-
-/* ---- once: the steps of marker.h ---- */
 
 struct paxshm_once {
 	paxshm_lock_handle *lock;

@@ -291,7 +291,7 @@ static int lock_key(struct self *me, uint64_t number, void (*inside)(struct self
 	struct turn_plan plan = { .number = number, .inside = inside };
 
 	if (workload_is_probe(number))
-		snprintf(plan.key, sizeof(plan.key), "/%u%s", me->w, path_key((unsigned)number).text);
+		snprintf(plan.key, sizeof(plan.key), "%u%s", me->w, path_key((unsigned)number).text);
 	else
 		strcpy(plan.key, storm_key((unsigned)number).text);
 	return workload_take_turn(me, &plan);

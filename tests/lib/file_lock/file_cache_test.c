@@ -340,22 +340,22 @@ Test(file_cache, a_handle_that_was_kept_idle_acts_like_a_new_one)
 	cr_expect_str_eq(done, "drop write ", "a redundant unlock writes nothing back");
 }
 
-Test(file_cache, a_kept_handle_learns_that_its_key_has_become_that_of_a_file)
+Test(file_cache, a_kept_handle_learns_that_its_key_is_a_relative_path)
 {
-	static const char later[] = "/no-such-later-directory";
+	static const char later[] = "no-such-later-file";
 
+	cr_assert_eq(chdir("/dev"), 0);
 	cr_assert(paxshm_lock(ours, later) == 0 && paxshm_unlock(ours, later) == 0);
-	cr_assert_str_eq(asked, "/ ");
-	*asked = '\0';
-	cr_assert_gt(paxshm_file_key(later, key), 0);
+	cr_assert_str_eq(asked, "");
+	paxshm_take_for_path(later);
 	for (unsigned i = 0; i < 2; i++)
-		cr_assert(paxshm_lock(ours, key) == 0 && paxshm_unlock(ours, key) == 0);
-	cr_expect_str_eq(asked, "/no-such-later-directory ");
+		cr_assert(paxshm_lock(ours, later) == 0 && paxshm_unlock(ours, later) == 0);
+	cr_expect_str_eq(asked, "/dev ");
 }
 
 Test(file_cache, a_plain_key_that_names_a_file_gets_the_same_care_but_no_second_key)
 {
-	const char *keys[] = { "/dev/null", "../dev/null", "null" };
+	const char *keys[] = { "../dev/null", "null" };
 
 	properties = NFS_4;
 	dropped = "/dev/null";
@@ -370,6 +370,16 @@ Test(file_cache, a_plain_key_that_names_a_file_gets_the_same_care_but_no_second_
 		cr_expect_str_eq(done_in_turn(writer, NULL), "drop write ");
 		cr_expect_null(writer->file);
 	}
+}
+
+Test(file_cache, an_absolute_key_is_refreshed_at_its_resolved_path_also_in_a_private_job)
+{
+	properties = NFS_4;
+	dropped = "/dev/null";
+	written = strcpy(key, "/dev/../dev//null");
+	cr_expect_str_eq(done_in_turn(handle(ours), NULL), "drop write ");
+	theirs->files.kind = SERVICE_PRIVATE;
+	cr_expect_str_eq(done_in_turn(handle(theirs), NULL), "drop write ");
 }
 
 Test(file_cache, a_plain_key_without_a_file_costs_one_look_when_its_lock_arrives)

@@ -2,6 +2,7 @@
 /* Host beta plays another path of a file by holding its second key, and this process plays another lock service. */
 #define _GNU_SOURCE
 #include <criterion/criterion.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <sys/mman.h>
 #include <unistd.h>
@@ -49,6 +50,9 @@ static void stop(void)
 	testbed_close(ours);
 	testbed_stop();
 	unlink(SHARED_LOCK_FILE);
+	unlink("a");
+	unlink("b");
+	unlink("c");
 	rmdir(directory);
 }
 
@@ -167,6 +171,99 @@ Test(file_exclusion, several_are_taken_in_their_own_order_after_all_first_keys)
 	cr_expect(testbed_owner(files[0].second) && testbed_owner(files[1].second));
 }
 
+static int try_key(const char *key)
+{
+	int rc = paxshm_lock_with(ours, key, &try, NULL);
+
+	return rc ? rc : paxshm_unlock(ours, key);
+}
+
+static int try_below_directory(const char *rest)
+{
+	char key[PAXSHM_KEY_MAX + 1];
+
+	snprintf(key, sizeof(key), "%s%s", directory, rest);
+	return try_key(key);
+}
+
+Test(file_exclusion, every_spelling_of_an_absolute_path_is_excluded)
+{
+	static const char *const spellings[] = { "//a", "/./a", "/a/", "/new/../a", "/c" };
+	char too_long[PAXSHM_FILE_KEY_BYTES + 2] = "";
+
+	cr_assert_eq(symlink("a", "c"), 0);
+	cr_assert_eq(paxshm_lock_acquire(file->l, NULL, NULL), 0);
+	for (size_t i = 0; i < ARRAY_LEN(spellings); i++)
+		cr_expect_eq(try_below_directory(spellings[i]), -EBUSY, "%s", spellings[i]);
+
+	memset(too_long, 'x', sizeof(too_long) - 1);
+	*too_long = '/';
+	cr_assert_eq(paxshm_lock(ours, too_long), 0);
+	cr_assert_gt(paxshm_file_key(too_long, file->key), 0);
+	cr_expect_eq(try_key(file->key), -EBUSY, "the shortened key");
+}
+
+Test(file_exclusion, a_key_that_can_name_no_file_is_granted)
+{
+	cr_assert_eq(symlink("c", "c"), 0);
+	cr_expect_eq(try_below_directory("/c/loop"), 0);
+	cr_expect_eq(try_key("/no-such-application/config"), 0);
+	cr_expect_eq(try_key("/dev/null/config"), 0);
+	cr_expect_eq(try_key("/"), 0);
+	cr_expect_eq(try_key("...and so on"), 0);
+}
+
+Test(file_exclusion, a_key_that_another_process_has_shortened_is_refused)
+{
+	char path[PAXSHM_FILE_KEY_BYTES + 2] = "", key[PAXSHM_FILE_KEY_BYTES];
+
+	memset(path, 'y', sizeof(path) - 1);
+	*path = '/';
+	file_key_make(path, key);
+	cr_expect_eq(try_key(key), -EHOSTDOWN);
+	cr_expect_not_null(strstr(paxshm_strerror(-EHOSTDOWN), "pass the path"));
+	cr_assert_gt(paxshm_file_key(path, key), 0);
+	cr_expect_eq(try_key(key), 0);
+}
+
+static void link_files(void)
+{
+	cr_assert_eq(close(open("a", O_WRONLY | O_CREAT | O_CLOEXEC, 0600)), 0);
+	cr_assert(link("a", "b") == 0 && link("a", "c") == 0);
+}
+
+Test(file_exclusion, hard_links_exclude_each_other_until_one_is_replaced)
+{
+	link_files();
+	use(NULL);
+	cr_assert_eq(paxshm_lock_acquire(file->l, NULL, NULL), 0);
+	cr_expect_eq(paxshm_lock_acquire(files[1].l, &try_shared, NULL), -EBUSY);
+	cr_assert_eq(paxshm_lock_convert(file->l, PAXSHM_PR, NULL, NULL), 0);
+	cr_assert_eq(paxshm_lock_acquire(files[1].l, &try_shared, NULL), 0);
+	cr_assert_eq(paxshm_lock_release(files[1].l), 0);
+
+	cr_assert_eq(paxshm_lock_acquire(files[1].l, &later, NULL), -EINPROGRESS);
+	expect_no_event_until(&files[1].l->file->keys, 2);
+	cr_assert_eq(paxshm_lock_release(file->l), 0);
+	cr_expect_eq(await_event().kind, PAXSHM_EVENT_GRANTED);
+	cr_expect_eq(paxshm_lock_acquire(file->l, &try, NULL), -EBUSY);
+
+	cr_assert_eq(unlink("a"), 0);
+	cr_expect_eq(paxshm_lock_acquire(file->l, &try, NULL), 0);
+}
+
+Test(file_exclusion, one_call_takes_two_hard_links_and_either_one_excludes_a_third)
+{
+	link_files();
+	for (unsigned first = 0; first < ARRAY_LEN(files); first++) {
+		lock_both(NULL);
+		cr_assert_eq(paxshm_lock_release(files[first].l), 0);
+		cr_expect_eq(try_below_directory("/c"), -EBUSY);
+		cr_assert_eq(paxshm_lock_release(files[!first].l), 0);
+		cr_expect_eq(try_below_directory("/c"), 0);
+	}
+}
+
 static int colleague_locks(bool is_shared)
 {
 	struct range_request request = {
@@ -211,6 +308,32 @@ Test(other_service, is_awaited_until_a_deadline_and_without_blocking)
 	colleague_unlocks();
 	cr_expect_eq(await_event().kind, PAXSHM_EVENT_GRANTED);
 	cr_expect_eq(colleague_locks(true), -EBUSY);
+}
+
+Test(other_service, is_awaited_without_any_key_whose_loss_would_count_as_a_death)
+{
+	cr_assert_eq(colleague_locks(true), 0);
+	cr_assert_eq(paxshm_lock_acquire(file->l, &later, NULL), -EINPROGRESS);
+	expect_no_event_until(&file->l->file->rounds, 1);
+	uint64_t token = file->l->token;
+
+	expect_no_event_until(&file->l->file->rounds, 3);
+	cr_expect(!testbed_owner(file->key) && !testbed_owner(file->second));
+	cr_expect_eq(file->l->token, token, "it takes no key for its looks");
+	colleague_unlocks();
+	cr_expect_eq(await_event().kind, PAXSHM_EVENT_GRANTED);
+}
+
+Test(other_service, that_has_become_a_reader_admits_a_waiting_reader)
+{
+	const struct paxshm_acquire read_later = { .size = sizeof(later), .mode = PAXSHM_PR, .flags = PAXSHM_ASYNC };
+
+	cr_assert_eq(colleague_locks(false), 0);
+	cr_assert_eq(paxshm_lock_acquire(file->l, &read_later, NULL), -EINPROGRESS);
+	expect_no_event_until(&file->l->file->rounds, 1);
+	colleague_unlocks();
+	cr_assert_eq(colleague_locks(true), 0);
+	cr_expect_eq(await_event().kind, PAXSHM_EVENT_GRANTED);
 }
 
 /* Ends the byte-range lock as a file server does, by replacing the mapping that holds it. */

@@ -5,7 +5,7 @@
  *
  *   - A program that takes several locks announces them (lib/locks/lock_many.c). Each waits for its request
  *     (settle.c), or until it is evicted as any idle lock is (idle.c).
- *   - A program that locks a file acquires two keys in turn (lib/file_lock/file_exclusion.h). The agent fetches the
+ *   - A program that locks a file acquires two keys in turn (lib/file_lock/file_sequence.h). The agent fetches the
  *     second key with the first, keeps it for as long (reuse.c), and releases both together (settle.c).
  *
  * A fetched lock arrives idle, so another host can still take it, and programs still acquire in the same order. None

@@ -1,0 +1,172 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "lib/file_lock/file_range.h"
+
+#include "lib/base/print.h"
+#include "lib/file_lock/file_exclusion.h"
+#include "lib/file_lock/hidden/byte_range.h"
+#include "lib/file_lock/hidden/pool_file.h"
+#include "lib/file_lock/hidden/tree.h"
+#include "lib/job/batch_job.h"
+#include "lib/private.h"
+#include "lib/session/files.h"
+#include "lib/strerror.h"
+
+#define DIRECTORIES 256u
+#define NEED_BITS ((uint64_t)3)
+#define PAUSE_MAX_NS (2 * NS_PER_S)
+#define PAUSE_DOUBLINGS 12u
+#define QUIET_ROUNDS 6u /* about 3 s */
+
+static_assert(PAXSHM_PERMITS_MAX <= RANGE_PERMITS_MAX, "each permit needs bytes of its own");
+
+static thread_local struct range_obstacle obstacle; /* paxshm_strerror() refers to its text */
+
+/* ---- whether a file needs byte-range locks ---- */
+
+/* Returns as pool_file_decide(), and remembers the answer for the file's directory. */
+static int decide(const struct paxshm_session *s, const char *path, uint64_t period)
+{
+	static uint64_t known[DIRECTORIES]; /* atomic */
+	uint64_t question = hash_bytes(hash_mix(s->serial) ^ period, path, (size_t)(strrchr(path, '/') - path));
+	uint64_t *entry = &known[question % DIRECTORIES], last = atom_load_relaxed(entry);
+	struct lock_service service = files_service(s);
+
+	if ((last ^ question) <= NEED_BITS)
+		return (int)(last & NEED_BITS);
+	int rc = pool_file_decide(path, &service, obstacle.why);
+
+	if (rc == RANGE_UNMARKED)
+		rc = files_check_unmarked(s, path) ?: RANGE_NEEDLESS;
+	else if (rc == -EHOSTDOWN)
+		strerror_set_files_failure(REASON_OTHER, obstacle.why);
+	if (rc >= 0)
+		atom_store_relaxed(entry, (question & ~NEED_BITS) | (unsigned)rc);
+	return rc;
+}
+
+static int update_need(const struct paxshm_lock_handle *l)
+{
+	struct file_exclusion *x = l->file;
+	uint64_t period = file_period(l->session);
+
+	if (x->need_period == period && x->need == RANGE_NEEDLESS)
+		return 0;
+	int rc = decide(l->session, x->path, period);
+
+	if (rc == RANGE_NEEDLESS && tree_may_be_shared_directory(x->path))
+		rc = RANGE_ON_EXISTING;
+	if (rc < 0)
+		return rc;
+	x->need = (enum range_need)rc;
+	x->need_period = period;
+	return 0;
+}
+
+/* ---- taking them ---- */
+
+/* Permits exclude all holders of other services, whose number nobody can count. */
+static struct range_request request_for(const struct paxshm_lock_handle *l, uint32_t mode, uint32_t flags)
+{
+	return (struct range_request){ .path = l->file->path,
+				       .service = files_service(l->session),
+				       .need = l->file->need,
+				       .is_shared = mode != PAXSHM_EX && !l->limit,
+				       .permits = l->limit,
+				       .permit = l->limit ? permit_number(l->file->second->token) : 0,
+				       .is_look_of_once = flags & ACQUIRE_ONLY_LOOKS };
+}
+
+static int acquire(struct range_request request, struct range_lock *lock)
+{
+	int rc = range_lock_acquire(&request, lock, &obstacle);
+
+	if (rc == -EHOSTDOWN || rc == -EBUSY)
+		strerror_set_files_failure(rc == -EBUSY ? REASON_HELD_ELSEWHERE : REASON_OTHER, obstacle.why);
+	return rc;
+}
+
+/* Says why a wait is long. Even a quiet one names a holder file, because that may never go away. The threads
+ * of a process print only one line for a file. */
+static void explain(const struct paxshm_lock_handle *l)
+{
+	static uint64_t last_place;
+	char key[ESCAPED_MAX];
+
+	if (l->file->rounds < QUIET_ROUNDS || (batch_warnings_silenced() && !obstacle.is_holder_file))
+		return;
+	if (atom_exchange_seq_cst(&last_place, l->partner) != l->partner)
+		print_error("paxshm: waiting for %s: %s\n", escape_key(l->key, l->key_len, key), obstacle.why);
+}
+
+int file_range_try(struct paxshm_lock_handle *l, uint32_t flags)
+{
+	struct file_exclusion *x = l->file;
+	int rc = update_need(l);
+
+	if (rc == 0 && x->need != RANGE_NEEDLESS)
+		rc = acquire(request_for(l, l->mode, flags), &x->range);
+	if (rc == -EBUSY)
+		explain(l);
+	if (rc == -ENOLCK)
+		return files_refuse_job();
+	return rc == -ENOSPC ? -EDQUOT : rc; /* callers would interpret -ENOSPC as a full lock table */
+}
+
+/* Without the keys, a writer must take nothing, because its own service may have a holder. A reader's lock harms
+ * nobody, and only taking it tells other readers from a writer. */
+bool file_range_is_busy(const struct paxshm_lock_handle *l, uint32_t flags)
+{
+	struct range_request request = request_for(l, l->file->mode, flags);
+	struct range_lock trial = { 0 };
+
+	request.only_tests = !request.is_shared;
+	request.is_shared = true;
+	bool is_busy = acquire(request, &trial) == -EBUSY;
+
+	(void)range_lock_release(&trial, true);
+	if (is_busy)
+		explain(l);
+	return is_busy;
+}
+
+/* Pauses double, so that many waiters leave the server time to grant the lock. */
+uint64_t file_range_pause_ns(uint32_t refusals)
+{
+	uint64_t most_ns = MIN(NS_PER_MS << MIN(refusals, PAUSE_DOUBLINGS), PAUSE_MAX_NS);
+
+	return most_ns - hash_mix(sys_now_ns()) % (most_ns / 2);
+}
+
+int file_range_renew(struct paxshm_lock_handle *l, bool has_converted)
+{
+	struct file_exclusion *x = l->file;
+	struct range_lock renewed = { 0 };
+
+	if (!x->range.holds)
+		return 0;
+	if (!range_lock_is_held(&x->range))
+		atom_store_relaxed(&x->is_lost, true);
+	struct range_request request = request_for(l, l->mode, 0);
+	int rc = acquire(request, &renewed);
+
+	for (uint32_t refusals = 0; rc == -EBUSY && refusals < FILE_RANGE_REFUSALS; refusals++) {
+		nanosleep(&(struct timespec){ .tv_nsec = (long)file_range_pause_ns(refusals) }, NULL);
+		rc = acquire(request, &renewed);
+	}
+	if (rc) {
+		(void)range_lock_release(&renewed, true);
+		return rc;
+	}
+	(void)range_lock_release(&x->range, has_converted && handle_state(l) == 0); /* else a holder file stays */
+	x->range = renewed;
+	return 0;
+}
+
+/* ---- releasing them ---- */
+
+bool file_range_release(const struct paxshm_lock_handle *l)
+{
+	struct range_lock *range = &l->file->range;
+
+	return range_lock_release(range, range->holds && handle_state(l) == 0);
+}
