@@ -4,7 +4,10 @@
 import asyncio
 import os
 import subprocess
+import sys
+import types
 from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
 
 import paxshm
 from support import HERE, PATIENCE, TestCase
@@ -47,24 +50,57 @@ class Tasks(WithLock):
             with self.lock:
                 pass
 
-    def test_a_task_that_has_ended_is_no_rival(self):
-        """The kernel of a notebook runs each cell as a task, which it may keep or drop."""
-        async def cell():
-            self.lock.acquire()
+    async def acquire(self):
+        self.lock.acquire()
+
+    def test_a_task_that_has_ended_is_no_rival_if_no_other_task_can_run(self):
+        async def in_subtask():
+            await asyncio.ensure_future(self.acquire())
 
         loop = asyncio.new_event_loop()
         self.addCleanup(loop.close)
         for keeps_task in True, False:
-            tasks = [loop.create_task(cell())]
+            tasks = [loop.create_task(self.acquire())]
             loop.run_until_complete(tasks[0])
             if not keeps_task:
                 tasks.clear()
-            self.assert_second_is_refused(lambda: self.lock)
-            loop.run_until_complete(cell())
+            loop.run_until_complete(in_subtask())
             with self.lock:
                 self.assertEqual(self.lock.lock_counter, 3)
             self.lock.release(force=True)
             self.assert_free()
+
+    def test_workers_that_acquire_in_subtasks_are_not_both_inside(self):
+        async def work(start):
+            await start(self.acquire())
+            for _ in range(10):
+                await asyncio.sleep(0)
+            self.lock.release()
+
+        loop = asyncio.new_event_loop()
+        self.addCleanup(loop.close)
+        for start in loop.create_task, asyncio.gather, lambda call: asyncio.wait_for(call, PATIENCE):
+            workers = [loop.create_task(work(start)) for _ in range(2)]
+            loop.run_until_complete(asyncio.wait(workers))
+            self.assertIsNone(workers[0].exception())
+            self.assertRegex(repr(workers[1].exception()), "RuntimeError.*another task")
+        self.assert_free()
+
+    def test_the_cells_of_a_notebook_are_one_task(self):
+        """The kernel runs each cell as a task, beside tasks of its own. This stands in for IPython's shell."""
+        shell = types.ModuleType("IPython.core.interactiveshell")
+        exec("async def run_code(cell): await cell", vars(shell))
+        loop = asyncio.new_event_loop()
+        self.addCleanup(loop.close)
+        other = loop.create_task(asyncio.sleep(PATIENCE))
+        with mock.patch.dict(sys.modules, {shell.__name__: shell}):
+            for _ in range(2):
+                loop.run_until_complete(shell.run_code(self.acquire()))
+            self.assertRaisesRegex(RuntimeError, "another task", loop.run_until_complete, self.acquire())
+        other.cancel()
+        loop.run_until_complete(asyncio.wait([other]))
+        self.assertEqual(self.lock.lock_counter, 2)
+        self.lock.release(force=True)
 
     def test_readers_are_not_refused(self):
         self.assertEqual(self.run_two(lambda: paxshm.Lock(self.key, shared=True)), [None, None])
