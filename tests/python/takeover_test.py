@@ -17,7 +17,8 @@ NO_FLOCK = "#include <errno.h>\nint flock(int fd, int how) { errno = ENOSYS; ret
 PROGRAM = """import asyncio, inspect, filelock, warnings
 warnings.filterwarnings("ignore", "flock not supported")
 loop = asyncio.new_event_loop()
-original = getattr(filelock, "_unix", filelock).UnixFileLock  # the class as imported before join()
+module = getattr(getattr(filelock, "_native", filelock), "_unix", filelock)
+original = module.UnixFileLock  # the class as imported before join()
 
 def finish(result):
     return loop.run_until_complete(result) if inspect.isawaitable(result) else result
@@ -158,7 +159,7 @@ class WithoutFlock(WithFilelock):
     def test_files_that_were_left_over(self):
         for python in filelock_pythons():
             with self.subTest(python):
-                self.use(self.shared)
+                self.use(self.folder())  # newer versions replace a marker only where two names can be exchanged
                 job, killed = [self.program(python, LD_PRELOAD=self.preload) for _ in range(2)]
                 self.hold(killed, "filelock.FileLock")
                 killed.kill()
@@ -168,7 +169,7 @@ class WithoutFlock(WithFilelock):
                     self.assertFalse(os.path.exists(self.key))
                 Path(self.key).write_text("")
                 os.utime(self.key, (0, 0))
-                if self.falls_back(job):
+                if self.falls_back(job) and not job.run("hasattr(filelock.SoftFileLock, '_take_over')"):
                     self.hold(job, "filelock.FileLock")
                 else:
                     job.run("warnings.simplefilter('error', RuntimeWarning)")
