@@ -34,6 +34,50 @@ namespace paxshm
 namespace detail
 {
 
+[[noreturn]] inline void fail_for_file(int rc, const char *what, const std::string &path)
+{
+	throw error(rc, "cannot " + (what + (" \"" + path)) + "\": " + std::generic_category().message(-rc));
+}
+
+} // namespace detail
+
+// The key of a file, from its real path, whether or not it exists. Contacts no agent.
+inline std::string file_key(const std::string &path)
+{
+	char key[PAXSHM_FILE_KEY_BYTES];
+	const int rc = path.find('\0') == path.npos ? paxshm_file_key(path.c_str(), key) : -EINVAL;
+
+	if (rc < 0)
+		detail::fail_for_file(rc, "resolve the path", path);
+	return key;
+}
+
+namespace detail
+{
+
+// Selects std::filesystem::path and its like, without their header, which needs a further library with GCC 8.
+template <class Path> using if_path = decltype(std::declval<const Path &>().is_relative());
+
+// A relative path is refused: as a plain key it would miss other jobs and users, and as a file's key the programs that
+// lock its text.
+template <class Path> std::string key_of_path(const Path &path)
+{
+	std::string text = path.string();
+
+	if (path.is_relative())
+		throw error(-EINVAL, "the relative path \"" + text + "\" would not exclude all users of its file; " +
+					     "use paxshm::file_key(path) as the key, or path.string() for a plain key");
+	return text.size() > PAXSHM_KEY_MAX ? file_key(text) : text;
+}
+
+template <class Path> std::vector<std::string> keys_of_paths(std::initializer_list<Path> paths)
+{
+	std::vector<std::string> keys(paths.size());
+
+	std::transform(paths.begin(), paths.end(), keys.begin(), key_of_path<Path>);
+	return keys;
+}
+
 // Returns whether an acquire merely failed to get the lock. For try_lock() that includes a missing quorum, because
 // std::scoped_lock then calls lock(), which waits for one.
 inline bool is_not_free(int rc, const paxshm_acquire &how)
@@ -120,6 +164,10 @@ public:
 			throw error(-EINVAL, "the key of a mutex is empty or contains a NUL");
 		if (key_.size() > PAXSHM_KEY_MAX)
 			session_.fail(-ENAMETOOLONG, "lock", key_);
+	}
+	template <class Path, class = if_path<Path>>
+	explicit key_lock(const Path &path, session in = session()) : key_lock(key_of_path(path), in)
+	{
 	}
 	key_lock(const key_lock &) = delete;
 	key_lock &operator=(const key_lock &) = delete;
@@ -295,6 +343,12 @@ public:
 	{
 	}
 
+	template <class Path, class = detail::if_path<Path>>
+	explicit multi_mutex(std::initializer_list<Path> paths, session in = session())
+	    : multi_mutex(detail::keys_of_paths(paths), in)
+	{
+	}
+
 	using lockable::lock_shared;
 	using lockable::try_lock_shared;
 	using lockable::try_lock_shared_for;
@@ -403,27 +457,6 @@ private:
 	mutex mutex_;
 	const session session_;
 };
-
-namespace detail
-{
-
-[[noreturn]] inline void fail_for_file(int rc, const char *what, const std::string &path)
-{
-	throw error(rc, "cannot " + (what + (" \"" + path)) + "\": " + std::generic_category().message(-rc));
-}
-
-} // namespace detail
-
-// The key of a file, from its real path, whether or not it exists. Contacts no agent.
-inline std::string file_key(const std::string &path)
-{
-	char key[PAXSHM_FILE_KEY_BYTES];
-	const int rc = path.find('\0') == path.npos ? paxshm_file_key(path.c_str(), key) : -EINVAL;
-
-	if (rc < 0)
-		detail::fail_for_file(rc, "resolve the path", path);
-	return key;
-}
 
 // What call_once() does with the output of an unfinished attempt: paxshm_once(3).
 enum class once_mode : std::uint32_t { clean = PAXSHM_ONCE_CLEAN, resume = PAXSHM_ONCE_RESUME };

@@ -75,6 +75,12 @@ public:
 			throw error(-EINVAL, "a semaphore has 1 to 1023 permits, not " + std::to_string(limit));
 	}
 
+	template <class Path, class = detail::if_path<Path>>
+	semaphore(const Path &path, std::ptrdiff_t limit, session in = session())
+	    : semaphore(detail::key_of_path(path), limit, in)
+	{
+	}
+
 	[[nodiscard]] permit acquire() const
 	{
 		return try_acquire_for(forever);

@@ -21,10 +21,11 @@
 #define JOB_LOOK_SOCKET "look.sock" /* the same for a program that must not create the pool */
 #define JOB_FILES_DIRECTORY "pool"  /* of the node's member of the default pool */
 #define JOB_FILES_MEMBER JOB_FILES_DIRECTORY "/" JOB_SOCKET
-#define JOB_RESTORE_MS 2000     /* the agent restores these sockets so soon after their removal */
-#define JOB_WAIT_NOTE "waiting" /* why that member cannot join yet */
-#define JOB_POOL_NOTE "place"   /* "PLACE DIRECTORY" of lib/file/lock_service.h */
-#define JOB_LOCAL_NOTE "local"  /* only this machine has the pool: "0"; or only this container: its device */
+#define JOB_RESTORE_MS 2000        /* the agent restores these sockets so soon after their removal */
+#define JOB_WAIT_NOTE "waiting"    /* why that member cannot join yet */
+#define JOB_PRIVATE_NOTE "private" /* the job has --private */
+#define JOB_POOL_NOTE "place"      /* "PLACE DIRECTORY" of lib/file/lock_service.h */
+#define JOB_LOCAL_NOTE "local"     /* only this machine has the pool: "0"; or only this container: its device */
 
 /* The first node of several that locks a file stores the history of that cluster as this value of the job. */
 #define JOB_FILES_KEY "paxshm/files"

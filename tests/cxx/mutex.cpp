@@ -7,6 +7,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
+#include <filesystem>
 #include <functional>
 #include <vector>
 
@@ -348,6 +349,19 @@ void init_leaves_what_exists(paxshm_session *remote)
 	CHECK(here.init(5) && here++ == 5 && !there.init(5) && there++ == 6);
 }
 
+void a_path_is_the_key_of_its_file_or_is_refused()
+{
+	const std::filesystem::path relative = "count", absolute = "/data/count";
+	const std::filesystem::path long_path = absolute / std::string(200, 'd') / std::string(200, 'f');
+
+	THROWS(EINVAL, "relative path", paxshm::mutex{ relative });
+	THROWS(EINVAL, "relative path", paxshm::shared_mutex{ relative });
+	THROWS(EINVAL, "relative path", paxshm::semaphore(relative, 1));
+	THROWS(EINVAL, "relative path", paxshm::multi_mutex({ absolute, relative }));
+	CHECK(paxshm::mutex(absolute).key() == "/data/count");
+	CHECK(paxshm::mutex(long_path).key() == paxshm::file_key(long_path));
+}
+
 void work_is_done_once(paxshm_session *remote)
 {
 	const std::string marker = "the-markers-of-work-that-is-done-once-and-only-once/first";
@@ -552,6 +566,7 @@ int main()
 	a_value_outlasts_the_unlock(remote);
 	a_counter_gives_no_number_twice(remote);
 	init_leaves_what_exists(remote);
+	a_path_is_the_key_of_its_file_or_is_refused();
 	work_is_done_once(remote);
 	a_condition_variable_releases_the_lock();
 	one_thread_of_a_deadlock_throws();

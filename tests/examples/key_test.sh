@@ -57,11 +57,12 @@ fi
 
 cat >key.py <<END
 import pathlib, sys, paxshm
-with paxshm.Lock({"str": "$key", "path": pathlib.Path("$key"), "file": paxshm.file_key("link")}[sys.argv[1]]):
+with paxshm.Lock({"str": "$key", "path": pathlib.Path("$file_key"), "file": paxshm.file_key("link")}[sys.argv[1]]):
     pass
 END
 if has_python 'the key in Python'; then
-	for kind in str path; do waits_for_lock "$key" env LC_ALL=C.UTF-8 "$PYTHON" key.py $kind; done
+	waits_for_lock "$key" env LC_ALL=C.UTF-8 "$PYTHON" key.py str
+	waits_for_lock "$file_key" env LC_ALL=C.UTF-8 "$PYTHON" key.py path
 	waits_for_lock "$file_key" "$PYTHON" key.py file
 fi
 exit $bad

@@ -36,6 +36,24 @@ test_keeps_values_in_each_job() {
 	exits 0 paxctl job -- file_calls values
 }
 
+test_refuses_a_relative_path_as_a_plain_key() {
+	touch count && program work <<<true
+	for keys in count ./absent absent.lock 'key --also count'; do
+		exits 64 paxctl job -- sh -c "paxctl lock $keys -- true"
+		prints 'would not exclude other jobs; add --file'
+	done
+	exits 64 paxctl job -- sh -c 'paxctl lock --pid $$ count'
+	exits 0 paxctl job -- sh -ec 'paxctl lock key true; paxctl lock work ./work; paxctl lock -j 2 count true'
+	exits 0 paxctl job --private -- paxctl lock count true
+}
+
+test_takes_a_path_that_is_too_long_for_a_key_as_a_file() {
+	local path
+	path=$PWD/$(printf %0200d/%0200d 0 0)
+	exits 0 paxctl job -- paxctl lock "$path" paxctl holder "$path"
+	exits 1 paxctl job -- paxctl lock "$path" paxctl lock -n --file "$path" true
+}
+
 test_lists_and_reaches_a_holder() { exits 0 paxctl job -- file_calls holder; }
 
 test_shares_only_the_files_of_a_group() { exits 0 file_calls group; }

@@ -47,6 +47,29 @@ test_two_paths_exclude_each_other() {
 	exits 0 as $ada paxctl lock -w 60 --file "$here/bound/file" -- true
 }
 
+test_a_colleagues_file_is_refused_as_a_plain_key() {
+	install -o $ada -g $physics -m 664 /dev/null group/count
+	exits 0 as $ada paxctl lock group/count -- true
+	exits 64 as $bob paxctl lock group/count -- true
+	prints "would not exclude the file's owner; add --file"
+	exits 0 as $bob paxctl lock ada/store -- true
+}
+
+# The job that began while the home was full still excludes one that has found room for the pool.
+test_a_full_home_counts_as_no_home() {
+	local pools=$here/$ada/.paxshm
+	mount -t tmpfs -o size=8m,uid=$ada home "$pools" && as $ada mkdir "$pools/mine" || exit 1
+	cat /dev/zero >"$pools/filler" 2>/dev/null
+	exits 69 as $ada paxctl lock key -- true
+	prints 'No space left'
+	hold homeless as $ada paxctl lock --file ada/store/file
+	is_taken 'another job' as $ada paxctl job -- paxctl lock -n --file ada/store/file
+	rm "$pools/filler"
+	exits 0 as $ada setsid -w paxctl lock key -- true
+	is_taken 'the pool' as $ada setsid -w paxctl lock -n --file ada/store/file
+	let_go homeless
+}
+
 # The first user's umask must not keep the second out of the shared lock file.
 test_two_users_exclude_each_other() {
 	hold users as $ada sh -c 'umask 077 && exec "$@"' sh paxctl lock --file group/file

@@ -222,7 +222,7 @@ class Timeouts(TestCase):
 class Keys(TestCase):
     def test_a_key_is_its_bytes(self):
         for key, expected in (("größe", b"gr\xc3\xb6\xc3\x9fe"), (b"a\0\xff", b"a\0\xff"), ("a\udcff", b"a\xff"),
-                              (pathlib.Path("a/b.h5"), b"a/b.h5"), ("k" * 255, b"k" * 255)):
+                              (pathlib.Path("/a/b.h5"), b"/a/b.h5"), ("k" * 255, b"k" * 255)):
             self.assertEqual(paxshm.Lock(key).key, expected)
 
     def test_every_byte_counts(self):

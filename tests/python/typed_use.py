@@ -5,7 +5,7 @@ import pathlib
 
 import paxshm
 
-lock = paxshm.Lock(pathlib.Path("results.h5"), timeout=30, shared=True)
+lock = paxshm.Lock(pathlib.Path("/data/results.h5"), timeout=30, shared=True)
 
 
 @lock

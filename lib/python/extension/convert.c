@@ -3,7 +3,6 @@
 
 #include "shm/sys.h"
 #include "lib/base/base.h"
-#include "lib/private.h"
 
 #define SECONDS_MAX 1e9 /* a longer timeout is no limit, so that its nanoseconds cannot overflow */
 
@@ -39,19 +38,12 @@ static PyObject *key_bytes(PyObject *object)
 		return path;
 	PyObject *bytes = PyUnicode_EncodeFSDefault(path);
 
-	if (bytes)
-		paxshm_take_for_path(PyBytes_AsString(bytes));
 	Py_DECREF(path);
 	return bytes;
 }
 
-int convert_key(PyObject *object, void *ret_key)
+static bool copy_key(PyObject *bytes, struct key *key)
 {
-	struct key *key = ret_key;
-	PyObject *bytes = key_bytes(object);
-
-	if (!bytes)
-		return 0;
 	Py_ssize_t len = PyBytes_Size(bytes);
 	bool fits = len >= 1 && len <= PAXSHM_KEY_MAX;
 
@@ -62,8 +54,63 @@ int convert_key(PyObject *object, void *ret_key)
 		PyErr_Format(PyExc_ValueError, "a key must have 1 to %d bytes, not %zd%s", PAXSHM_KEY_MAX, len,
 			     len ? "; for a path, use paxshm.file_key(path) as the key, or paxshm.FileLock" : "");
 	}
-	Py_DECREF(bytes);
 	return fits;
+}
+
+int convert_key(PyObject *object, void *ret_key)
+{
+	PyObject *bytes = key_bytes(object);
+	bool is_converted = bytes && copy_key(bytes, ret_key);
+
+	Py_XDECREF(bytes);
+	return is_converted;
+}
+
+PyObject *convert_file_key(PyObject *path, struct key *ret_key)
+{
+	PyObject *bytes;
+
+	if (!PyUnicode_FSConverter(path, &bytes))
+		return NULL;
+	const char *text = PyBytes_AsString(bytes);
+	PyThreadState *saved_state = PyEval_SaveThread();
+	int len = paxshm_file_key(text, ret_key->bytes);
+
+	PyEval_RestoreThread(saved_state);
+	if (len >= 0) {
+		ret_key->len = (size_t)len;
+		return bytes;
+	}
+	if (*text)
+		convert_path_error(len, path);
+	else
+		PyErr_SetString(PyExc_ValueError, "the path is empty");
+	Py_DECREF(bytes);
+	return NULL;
+}
+
+int convert_lock_key(PyObject *object, void *ret_key)
+{
+	PyObject *bytes = key_bytes(object), *path = NULL;
+
+	if (!bytes)
+		return 0;
+	bool is_path_object = !PyUnicode_Check(object) && !PyBytes_Check(object);
+	bool is_absolute = *PyBytes_AsString(bytes) == '/';
+
+	if (is_path_object && !is_absolute)
+		PyErr_Format(
+			PyExc_ValueError,
+			"the relative path %R would not exclude all users of its file; use paxshm.file_key(path) as "
+			"the key, or str(path) for a plain key",
+			object);
+	else if (is_absolute && PyBytes_Size(bytes) > PAXSHM_KEY_MAX)
+		path = convert_file_key(bytes, ret_key);
+	else
+		(void)copy_key(bytes, ret_key);
+	Py_XDECREF(path);
+	Py_DECREF(bytes);
+	return !PyErr_Occurred();
 }
 
 int convert_timeout(PyObject *object, void *ret_seconds)

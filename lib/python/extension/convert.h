@@ -30,6 +30,14 @@ struct key {
 int convert_key(PyObject *object, void *ret_key);         /* struct key */
 int convert_timeout(PyObject *object, void *ret_seconds); /* double; below 0: no limit */
 
+/* As convert_key(), for the key of a lock. An absolute path that is too long becomes its file's key. A relative path
+ * object is refused: as a plain key it would miss other jobs and users, and as a file's key the programs that lock its
+ * text. */
+int convert_lock_key(PyObject *object, void *ret_key);
+
+/* Makes the key of a file. Returns the path as bytes, or NULL with an exception. */
+PyObject *convert_file_key(PyObject *path, struct key *ret_key);
+
 /* Converts the arguments of acquire(timeout=None, blocking=None), which are passed as `timeout` and `given`. `blocking`
  * and *seconds are the object's settings. Sets *seconds to the time that this call may wait. Returns false with an
  * exception. */

@@ -15,7 +15,7 @@ static PyObject *status_holder(PyObject *Py_UNUSED(module), PyObject *name)
 	struct key key;
 	int rc, job_rc = -ESRCH;
 
-	if (!convert_key(name, &key) || !(session = session_ref_to_look(PAXSHM_OPEN_RETURN, 0)))
+	if (!convert_lock_key(name, &key) || !(session = session_ref_to_look(PAXSHM_OPEN_RETURN, 0)))
 		return NULL;
 	RESTARTED(rc, paxshm_holder(session->s, key.bytes, key.len, PAXSHM_LINEARIZABLE, &who));
 	uint64_t deadline_ns = paxshm_deadline_ms(JOB_MS);
@@ -118,7 +118,7 @@ static PyObject *status_find_deadlock(PyObject *Py_UNUSED(module), PyObject *nam
 	if (!members)
 		return PyErr_NoMemory();
 	members->size = sizeof(*members);
-	if (convert_key(name, &key) && (session = session_ref_to_look(PAXSHM_OPEN_RETURN, 0))) {
+	if (convert_lock_key(name, &key) && (session = session_ref_to_look(PAXSHM_OPEN_RETURN, 0))) {
 		RESTARTED(rc, paxshm_deadlock(session->s, key.bytes, key.len, 0, members, PAXSHM_DEADLOCK_MAX));
 		if (session_finish(session, rc < 0 ? rc : 0, &key))
 			list = convert_members(members, rc);
