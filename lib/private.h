@@ -25,6 +25,8 @@
 /* The host returns this shared lock as soon as it is released. Otherwise the next writer would depend on every host
  * that has looked for a marker (lib/once/marker.h), and their shares would fill the lock table. */
 #define ACQUIRE_ONLY_LOOKS (1u << 28)
+/* The caller holds another hard link to this file, and will release that one last (lib/file_lock/link_key.h). */
+#define ACQUIRE_HOLDS_OTHER_LINK (1u << 21)
 
 #pragma GCC visibility push(default)
 

@@ -3,6 +3,7 @@
 
 #include "lib/file_lock/file_range.h"
 #include "lib/key/lock_key.h"
+#include "lib/private.h"
 #include "lib/session/lease.h"
 
 static bool awaits_quorum(const struct paxshm_acquire *how)
@@ -164,7 +165,7 @@ static struct file_step next_step(struct paxshm_lock_handle *l, const struct pax
 		count_granted_key(l);
 	if (x->keys == 1)
 		return ask_later(l, x->second);
-	if (look_for_links(l) < 0)
+	if (!(how->flags & ACQUIRE_HOLDS_OTHER_LINK) && look_for_links(l) < 0)
 		return fail(l, -ENOMEM);
 	if (x->link && !x->link->is_granted)
 		return ask_later(l, x->link->key);

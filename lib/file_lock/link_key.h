@@ -5,9 +5,9 @@
  * holder may replace the file, which gives the path another inode.
  *
  * One paxshm_lock_many() may name several links of a file. Their handles then share the key, until the last of them
- * releases it.
+ * releases it. A MultiLock of asyncio takes its locks one by one, and passes ACQUIRE_HOLDS_OTHER_LINK instead.
  *
- * Used by: file_sequence.c and file_exclusion.c.
+ * Used by: file_sequence.c, file_exclusion.c and the Python package.
  */
 #ifndef PAXSHM_LIB_FILE_LOCK_LINK_KEY_H
 #define PAXSHM_LIB_FILE_LOCK_LINK_KEY_H

@@ -251,6 +251,20 @@ class Tasks(TestCase):
             self.run_task(hold(paxshm.Lock(first)))
         self.run_task(task)
 
+    def test_a_task_takes_two_hard_links_together_and_excludes_a_third(self):
+        folder = self.folder()
+        first, second, third = (os.path.join(folder, name) for name in "abc")
+        open(first, "w").close()
+        os.link(first, second)
+        os.link(first, third)
+
+        async def main():
+            async with paxshm.MultiLock([first, second], blocking=False):
+                with self.assertRaises(paxshm.Timeout):
+                    await hold(paxshm.Lock(third, blocking=False))
+
+        self.run_task(main())
+
     def test_bad_keys_for_several_locks(self):
         self.assertRaisesRegex(ValueError, "twice", paxshm.MultiLock, ["a", b"a"])
         self.assertRaises(TypeError, paxshm.MultiLock, "ab")

@@ -8,7 +8,7 @@ the extension does that for the block with the given mark (extension/block.h).
 import asyncio
 import random
 import weakref
-from typing import Any, Awaitable, Callable, Dict, List, Optional, Sequence, Tuple
+from typing import Any, Awaitable, Callable, Dict, List, Optional, Sequence, Set, Tuple
 
 from . import _paxshm, _waiting
 from ._errors import Error, NoQuorum, Timeout
@@ -96,7 +96,8 @@ def _held(lock: Lock) -> Optional[Held]:
 _paxshm.set_task_lookup(_held)
 
 
-async def acquire(lock: Lock, timeout: float, mark: int, needs_quorum: bool = False) -> Lock:
+async def acquire(lock: Lock, timeout: float, mark: int, needs_quorum: bool = False,
+                  holds_other_link: bool = False) -> Lock:
     loop = asyncio._get_running_loop()
     hold = _Hold(lock, mark, loop)
     try:
@@ -106,6 +107,7 @@ async def acquire(lock: Lock, timeout: float, mark: int, needs_quorum: bool = Fa
             _paxshm.task_begin(hold.handle, hold.shared, timeout)  # re-enters, or raises
         elif not _waiting.acquire_if_free(loop, hold):
             hold.needs_quorum = needs_quorum
+            hold.holds_other_link = holds_other_link
             await _waiting.acquire(hold, timeout)
         blocks.setdefault(mark, []).append(hold)
         _holds.setdefault(hold.place, []).append(hold)
@@ -154,13 +156,17 @@ async def acquire_many(locks: Sequence[Lock], timeout: float, mark: int) -> None
         while True:
             try:
                 holds_file, announced = False, 0
+                inodes: Set[int] = set()
                 for i, lock in enumerate(locks):
                     left, is_file = _waiting.time_left(loop, timeout, start), lock.key.startswith((b"/", b"..."))
                     is_brief = holds_file and is_file and not 0 <= left <= _FILES_PATIENCE
                     left = random.SystemRandom().uniform(0.5, _FILES_PATIENCE) if is_brief else left
                     if announced <= i:
                         announced = _waiting.announce(loop, locks, i)
-                    await acquire(lock, left, mark, lock is not locks[0])
+                    inode = _paxshm.task_linked_inode(lock.key)
+                    await acquire(lock, left, mark, lock is not locks[0], inode in inodes)
+                    if inode:
+                        inodes.add(inode)
                     holds_file |= is_file
             except (NoQuorum, Timeout) as error:
                 if not timeout or not (is_brief or isinstance(error, NoQuorum)):
