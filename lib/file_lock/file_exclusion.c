@@ -4,6 +4,7 @@
 #include "lib/file/path.h"
 #include "lib/file/place.h"
 #include "lib/file_lock/file_range.h"
+#include "lib/file_lock/path_facts.h"
 #include "lib/key/lock_key.h"
 #include "lib/session/files.h"
 
@@ -22,18 +23,24 @@ static int create(struct paxshm_lock_handle *l)
 }
 
 /* Returns as file_exclusion_locate(). */
-static int find_path(const struct paxshm_lock_handle *l, char ret[PATH_MAX])
+static int find_path(const struct paxshm_lock_handle *l, uint64_t period, char ret[PATH_MAX])
 {
-	char written[PATH_MAX];
+	char resolved[PATH_MAX];
 	unsigned tries = 0;
 	int rc;
 
-	if (!file_key_path((const char *)l->key, l->key_len, written))
+	if (!file_key_path((const char *)l->key, l->key_len, ret))
 		return files_refuse_shortened_key();
+	if (path_facts_have(PATH_IS_RESOLVED, ret, period))
+		return 0;
 	do
-		rc = path_resolve_if_possible(written, ret);
+		rc = path_resolve_if_possible(ret, resolved);
 	while (hidden_file_retry(&rc, &tries));
-	return rc ? -EIO : 0;
+	if (rc)
+		return -EIO;
+	path_facts_add(PATH_IS_RESOLVED, resolved, period);
+	memcpy(ret, resolved, strlen(resolved) + 1);
+	return 0;
 }
 
 int file_exclusion_locate(struct paxshm_lock_handle *l)
@@ -43,7 +50,7 @@ int file_exclusion_locate(struct paxshm_lock_handle *l)
 
 	if (l->file && l->file->path_period == period)
 		return 0;
-	int rc = find_path(l, path);
+	int rc = find_path(l, period, path);
 
 	if (rc == 0 && !l->file)
 		rc = create(l);

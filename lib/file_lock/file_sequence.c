@@ -2,6 +2,7 @@
 #include "lib/file_lock/file_sequence.h"
 
 #include "lib/file_lock/file_range.h"
+#include "lib/file_lock/path_facts.h"
 #include "lib/key/lock_key.h"
 #include "lib/private.h"
 #include "lib/session/lease.h"
@@ -54,9 +55,10 @@ static int look_for_links(const struct paxshm_lock_handle *l)
 
 	if (x->link || x->single_link_period == period)
 		return 0;
-	uint64_t inode = link_key_inode(x->path);
+	uint64_t inode = path_facts_have(PATH_HAS_NO_OTHER_LINK, x->path, period) ? 0 : link_key_inode(x->path);
 
 	if (!inode) {
+		path_facts_add(PATH_HAS_NO_OTHER_LINK, x->path, period);
 		x->single_link_period = period;
 		return 0;
 	}

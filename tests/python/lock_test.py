@@ -265,14 +265,14 @@ class Objects(TestCase):
                 self.assertFalse(other.is_locked)
 
     def test_the_process_that_gets_a_pickle_knows_the_file_of_the_key(self):
-        """The process needs the path to refresh the file after an acquire (tests/lib/file_lock/file_cache_test.c)."""
-        for path in "/no-such-folder/a", "/no-such-folder/" + "a" * 250:
-            key = paxshm.file_key(path)
-            for lock in paxshm.Lock(key), paxshm.Semaphore(key, 2), paxshm.MultiLock([key]).locks:
-                peer, question = self.peer(1), f"paxshm._paxshm.file_path({key!r})"
-                self.assertIsNone(peer.run(question))
-                peer.run(f"lock = __import__('pickle').loads({pickle.dumps(lock)!r})")
-                self.assertEqual(peer.run(question), path.encode())
+        """Without the path, the process would refuse a shortened key."""
+        path = "/no-such-folder/" + "a" * 250
+        key = paxshm.file_key(path)
+        for lock in paxshm.Lock(key), paxshm.Semaphore(key, 2), paxshm.MultiLock([key]).locks:
+            peer, question = self.peer(1), f"paxshm._paxshm.file_path({key!r})"
+            self.assertIsNone(peer.run(question))
+            peer.run(f"lock = __import__('pickle').loads({pickle.dumps(lock)!r})")
+            self.assertEqual(peer.run(question), path.encode())
 
     def test_a_subclass_can_be_pickled(self):
         with pickle.loads(pickle.dumps(Labelled("a"))) as lock:

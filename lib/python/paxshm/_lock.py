@@ -75,10 +75,9 @@ def _describe(lock: Lock) -> str:
 
 
 def pickled_path(key: bytes) -> Tuple[bytes, ...]:
-    """Return the path of a file's key for a pickle. Without it, the receiving process would not refresh that file on
-    NFS."""
+    """Return the path of a shortened key for a pickle. Without it, the receiving process would refuse that key."""
     path = _paxshm.file_path(key)
-    return (path,) if path else ()
+    return (path,) if path and path != key else ()
 
 
 def restore_path(path: Optional[bytes]) -> None:

@@ -256,7 +256,7 @@ Test(tables, keys_of_every_length_are_the_same_everywhere)
 			found++;
 		}
 		cr_assert_eq(found, PAXSHM_KEY_MAX);
-		cr_assert_eq(rig_status(n).locks, PAXSHM_KEY_MAX);
+		cr_assert_eq(rig_status(n).locks, PAXSHM_KEY_MAX + 1, "the key that begins with a slash has a second");
 	}
 	for (size_t len = 1; len <= sizeof(key); len++)
 		cr_assert_eq(paxshm_lock_release(l[len]), 0);
