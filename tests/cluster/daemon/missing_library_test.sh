@@ -34,7 +34,7 @@ is_refused() {
 
 test_a_job_gets_its_locks() {
 	works paxctl job -- paxctl lock key -- sh -c 'paxctl ls && paxctl why key && paxctl status'
-	works paxctl job -- paxctl lock --file file -- true
+	works paxctl job --private -- paxctl lock ./file -- true
 }
 
 test_paxbench_starts() { works paxbench --list; }
