@@ -22,14 +22,18 @@ has_python() {
 	return 1
 }
 
-# waits_for_lock KEY COMMAND...: the command on host 2 must queue for KEY while host 1 holds it, and then succeed.
+# waits_for_lock [--file] KEY COMMAND...: the command on host 2 must queue for KEY while host 1 holds it, and then
+# succeed.
 waits_for_lock() {
+	held_as=
+	if [ "$1" = --file ]; then held_as=$1 && shift; fi
 	held_key=$1
 	shift
-	hold held paxctl lock "$held_key"
+	hold held paxctl lock ${held_as:+--file} "$held_key"
 	PAXSHM_SOCKET=$two "$@" >waiter.out 2>&1 &
 	waiter=$!
-	until_true "$* waits for $held_key" sh -c 'paxctl why "$0" | grep -q "waits  *host host2"' "$held_key"
+	until_true "$* waits for $held_key" \
+		sh -c 'paxctl why $1 "$0" | grep -q "waits  *host host2"' "$held_key" "$held_as"
 	let_go held
 	wait $waiter || fail "$*: $(cat waiter.out)"
 }

@@ -8,7 +8,6 @@ CXX=${CXX:-g++} FC=${FC:-gfortran}
 key='Größe/结果 🔒.h5'
 # A dangling symbolic link, whose target is too long to be used as a key unchanged.
 ln -s "$(printf %0200d 0)/$key" link
-file_key=$(paxctl lock --file link -- printenv PAXSHM_KEY)
 
 status first.c 0 ${CC:-gcc} -Wall -Wextra -Wpedantic -Werror "$top/docs/examples/first.c" -o first $flags
 waits_for_lock "$(pwd -P)/results.txt" ./first
@@ -25,7 +24,7 @@ int main(int argc, char **argv) {
 END
 status C 0 ${CC:-gcc} key.c -o key-c $flags
 waits_for_lock "$key" ./key-c
-waits_for_lock "$file_key" ./key-c link
+waits_for_lock --file link ./key-c link
 
 cat >key.cpp <<END
 #include <paxshm.hpp>
@@ -34,7 +33,7 @@ END
 if has_programs 'the key in C++' "${CXX%% *}"; then
 	status C++ 0 $CXX -std=c++17 -pthread key.cpp -o key-cxx $flags
 	waits_for_lock "$key" ./key-cxx
-	waits_for_lock "$file_key" ./key-cxx link
+	waits_for_lock --file link ./key-cxx link
 fi
 
 cat >key.f90 <<END
@@ -52,17 +51,17 @@ END
 if has_programs 'the key in Fortran' "${FC%% *}"; then
 	status Fortran 0 $FC key.f90 -o key-fortran $(pkg-config --cflags --libs paxshm-fortran)
 	waits_for_lock "$key" ./key-fortran
-	waits_for_lock "$file_key" ./key-fortran link
+	waits_for_lock --file link ./key-fortran link
 fi
 
 cat >key.py <<END
 import pathlib, sys, paxshm
-with paxshm.Lock({"str": "$key", "path": pathlib.Path("$file_key"), "file": paxshm.file_key("link")}[sys.argv[1]]):
+with paxshm.Lock({"str": "$key", "path": pathlib.Path("/$key"), "file": paxshm.file_key("link")}[sys.argv[1]]):
     pass
 END
 if has_python 'the key in Python'; then
 	waits_for_lock "$key" env LC_ALL=C.UTF-8 "$PYTHON" key.py str
-	waits_for_lock "$file_key" env LC_ALL=C.UTF-8 "$PYTHON" key.py path
-	waits_for_lock "$file_key" "$PYTHON" key.py file
+	waits_for_lock "/$key" env LC_ALL=C.UTF-8 "$PYTHON" key.py path
+	waits_for_lock --file link "$PYTHON" key.py file
 fi
 exit $bad
