@@ -83,10 +83,23 @@ static bool look_up(const char *path, size_t directory_len, struct mount *ret)
 		ret->kind = kind_of(e->type);
 		ret->has_locks = has_locks(e, ret->kind);
 		ret->point_len = len;
-		ret->place = hash_names(place_of_source(e, ret->kind), e->root, strlen(e->root));
+		ret->is_part = strcmp(e->root, "/") != 0;
+		ret->is_overlay = !strcmp(e->type, "overlay");
+		ret->is_automount = !strcmp(e->type, "autofs");
+		ret->source = place_of_source(e, ret->kind);
+		ret->place = hash_names(ret->source, e->root, strlen(e->root));
 	}
 	mount_table_close(&table);
 	return is_for_directory;
+}
+
+/* An idle mount may have expired since the path was resolved. With "/." at its end, even a mount point is entered. */
+static void trigger_automount(const char *path)
+{
+	char inside[PATH_MAX + 2];
+
+	snprintf(inside, sizeof(inside), "%s/.", path);
+	(void)!access(inside, F_OK);
 }
 
 /* The table can have thousands of lines, so each thread keeps its last answer for the present second. */
@@ -97,8 +110,16 @@ struct mount place_find_mount(const char *path)
 	size_t directory_len = (size_t)(strrchr(path, '/') - path) + 1;
 	uint64_t question = hash_bytes((uint64_t)time(NULL), path, directory_len);
 
-	if (question != answered)
-		answered = look_up(path, directory_len, &answer) ? question : 0;
+	if (question == answered)
+		return answer;
+	bool is_for_directory = look_up(path, directory_len, &answer);
+
+	if (answer.is_automount) {
+		trigger_automount(path);
+		(void)look_up(path, directory_len, &answer);
+		is_for_directory = false;
+	}
+	answered = is_for_directory ? question : 0;
 	return answer;
 }
 

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * place: where a path lies in its file system, whatever the mount point is. A place is a hash, and a stored format
- * (docs/dev/protocol.md). Only the mount table is read, so no call waits for a file server.
+ * (docs/dev/protocol.md). Only the mount table is read, so a call waits for a file server only if the automounter
+ * must mount the path first.
  *
  * Used by: the second key of a file, tree.c, pool_file.c, range_lock.c, and the agent of a pool's member.
  */
@@ -23,9 +24,13 @@ enum mount_kind {
 
 struct mount {
 	enum mount_kind kind;
-	bool has_locks;   /* byte-range locks are known to reach all who mount it */
-	size_t point_len; /* of the mount point, which begins the path; 0 for the root directory */
-	uint64_t place;   /* of the mount point */
+	bool has_locks; /* byte-range locks are known to reach all who mount it */
+	bool is_part;   /* it binds a subdirectory, as a container does */
+	bool is_overlay;
+	bool is_automount; /* the automounter has mounted nothing there */
+	size_t point_len;  /* of the mount point, which begins the path; 0 for the root directory */
+	uint64_t place;    /* of the mount point */
+	uint64_t source;   /* the part of the place that names the server or device */
 };
 
 /* Returns the mount of a result of path_resolve(). Without /proc, everything lies in one local mount. */

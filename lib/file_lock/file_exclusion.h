@@ -19,6 +19,7 @@
 #define PAXSHM_LIB_FILE_LOCK_FILE_EXCLUSION_H
 
 #include "lib/file_lock/file_step.h"
+#include "lib/file_lock/hidden/pool_file.h"
 #include "lib/file_lock/hidden/range_lock.h"
 #include "lib/file_lock/link_key.h"
 #include "lib/key/local_lock.h"
@@ -43,6 +44,7 @@ struct file_exclusion {
 	/* The acquire in progress. */
 	struct file_step step;
 	uint32_t mode;
+	struct turn turn;
 	uint32_t refusals;               /* of the byte-range locks, since the keys were last granted */
 	uint32_t rounds;                 /* how often it has begun anew */
 	bool is_behind_other;            /* it has given the keys back because another service holds the file */

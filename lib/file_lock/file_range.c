@@ -5,7 +5,6 @@
 #include "lib/file_lock/file_exclusion.h"
 #include "lib/file_lock/hidden/byte_range.h"
 #include "lib/file_lock/hidden/pool_file.h"
-#include "lib/file_lock/hidden/tree.h"
 #include "lib/job/batch_job.h"
 #include "lib/private.h"
 #include "lib/session/files.h"
@@ -15,7 +14,8 @@
 #define NEED_BITS ((uint64_t)3)
 #define PAUSE_MAX_NS (2 * NS_PER_S)
 #define PAUSE_DOUBLINGS 12u
-#define QUIET_ROUNDS 6u /* about 3 s */
+#define QUIET_NS (3 * NS_PER_S)
+#define LAST_TRY_NS (500 * NS_PER_MS) /* so close to its deadline, an acquire yields to nobody */
 
 static_assert(PAXSHM_PERMITS_MAX <= RANGE_PERMITS_MAX, "each permit needs bytes of its own");
 
@@ -53,8 +53,8 @@ static int update_need(const struct paxshm_lock_handle *l)
 		return 0;
 	int rc = decide(l->session, x->path, period);
 
-	if (rc == RANGE_NEEDLESS && tree_may_be_shared_directory(x->path))
-		rc = RANGE_ON_EXISTING;
+	if (rc == RANGE_NEEDLESS && pool_file_misses(x->path))
+		rc = RANGE_NEEDED;
 	if (rc < 0)
 		return rc;
 	x->need = (enum range_need)rc;
@@ -65,15 +65,23 @@ static int update_need(const struct paxshm_lock_handle *l)
 /* ---- taking them ---- */
 
 /* Permits exclude all holders of other services, whose number nobody can count. */
-static struct range_request request_for(const struct paxshm_lock_handle *l, uint32_t mode, uint32_t flags)
+static struct range_request request_for(const struct paxshm_lock_handle *l, uint32_t mode)
 {
 	return (struct range_request){ .path = l->file->path,
 				       .service = files_service(l->session),
-				       .need = l->file->need,
 				       .is_shared = mode != PAXSHM_EX && !l->limit,
 				       .permits = l->limit,
-				       .permit = l->limit ? permit_number(l->file->second->token) : 0,
-				       .is_look_of_once = flags & ACQUIRE_ONLY_LOOKS };
+				       .permit = l->limit ? permit_number(l->file->second->token) : 0 };
+}
+
+static struct range_request request_of_acquire(const struct paxshm_lock_handle *l, const struct paxshm_acquire *how)
+{
+	struct range_request request = request_for(l, l->file->mode);
+	bool has_time = !how->deadline_ns || sys_now_ns() + LAST_TRY_NS < how->deadline_ns;
+
+	request.turn = &l->file->turn;
+	request.may_yield = has_time && !(how->flags & PAXSHM_NOWAIT);
+	return request;
 }
 
 static int acquire(struct range_request request, struct range_lock *lock)
@@ -85,26 +93,36 @@ static int acquire(struct range_request request, struct range_lock *lock)
 	return rc;
 }
 
-/* Says why a wait is long. Even a quiet one names a holder file, because that may never go away. The threads
- * of a process print only one line for a file. */
+/* Says why a wait is long. Even a quiet one names an obstacle that may never go away. The threads of a
+ * process print only one line for a file. */
 static void explain(const struct paxshm_lock_handle *l)
 {
 	static uint64_t last_place;
 	char key[ESCAPED_MAX];
 
-	if (l->file->rounds < QUIET_ROUNDS || (batch_warnings_silenced() && !obstacle.is_holder_file))
+	if (turn_waited_ns(&l->file->turn) < QUIET_NS || (batch_warnings_silenced() && !obstacle.may_last))
 		return;
 	if (atom_exchange_seq_cst(&last_place, l->partner) != l->partner)
 		print_error("paxshm: waiting for %s: %s\n", escape_key(l->key, l->key_len, key), obstacle.why);
 }
 
-int file_range_try(struct paxshm_lock_handle *l, uint32_t flags)
+static int take(struct paxshm_lock_handle *l, const struct paxshm_acquire *how)
 {
 	struct file_exclusion *x = l->file;
+	int rc = acquire(request_of_acquire(l, how), &x->range);
+
+	if (rc)
+		return rc;
+	turn_end(&x->turn);
+	return x->range.holds ? 0 : files_check_unmarked(l->session, x->path);
+}
+
+int file_range_try(struct paxshm_lock_handle *l, const struct paxshm_acquire *how)
+{
 	int rc = update_need(l);
 
-	if (rc == 0 && x->need != RANGE_NEEDLESS)
-		rc = acquire(request_for(l, l->mode, flags), &x->range);
+	if (rc == 0 && l->file->need != RANGE_NEEDLESS)
+		rc = take(l, how);
 	if (rc == -EBUSY)
 		explain(l);
 	if (rc == -ENOLCK)
@@ -114,13 +132,12 @@ int file_range_try(struct paxshm_lock_handle *l, uint32_t flags)
 
 /* Without the keys, a writer must take nothing, because its own service may have a holder. A reader's lock harms
  * nobody, and only taking it tells other readers from a writer. */
-bool file_range_is_busy(const struct paxshm_lock_handle *l, uint32_t flags)
+bool file_range_is_busy(const struct paxshm_lock_handle *l, const struct paxshm_acquire *how)
 {
-	struct range_request request = request_for(l, l->file->mode, flags);
+	struct range_request request = request_of_acquire(l, how);
 	struct range_lock trial = { 0 };
 
 	request.only_tests = !request.is_shared;
-	request.is_shared = true;
 	bool is_busy = acquire(request, &trial) == -EBUSY;
 
 	(void)range_lock_release(&trial, true);
@@ -140,26 +157,20 @@ uint64_t file_range_pause_ns(uint32_t refusals)
 int file_range_renew(struct paxshm_lock_handle *l, bool has_converted)
 {
 	struct file_exclusion *x = l->file;
-	struct range_lock renewed = { 0 };
 
 	if (!x->range.holds)
 		return 0;
 	if (!range_lock_is_held(&x->range))
 		atom_store_relaxed(&x->is_lost, true);
-	struct range_request request = request_for(l, l->mode, 0);
-	int rc = acquire(request, &renewed);
+	struct range_request request = request_for(l, l->mode);
+	bool is_valid = has_converted && handle_state(l) == 0; /* else a holder file stays */
+	int rc = range_lock_renew(&request, &x->range, is_valid, &obstacle);
 
 	for (uint32_t refusals = 0; rc == -EBUSY && refusals < FILE_RANGE_REFUSALS; refusals++) {
 		nanosleep(&(struct timespec){ .tv_nsec = (long)file_range_pause_ns(refusals) }, NULL);
-		rc = acquire(request, &renewed);
+		rc = range_lock_renew(&request, &x->range, is_valid, &obstacle);
 	}
-	if (rc) {
-		(void)range_lock_release(&renewed, true);
-		return rc;
-	}
-	(void)range_lock_release(&x->range, has_converted && handle_state(l) == 0); /* else a holder file stays */
-	x->range = renewed;
-	return 0;
+	return rc;
 }
 
 /* ---- releasing them ---- */
@@ -168,5 +179,6 @@ bool file_range_release(const struct paxshm_lock_handle *l)
 {
 	struct range_lock *range = &l->file->range;
 
+	turn_end(&l->file->turn);
 	return range_lock_release(range, range->holds && handle_state(l) == 0);
 }

@@ -16,10 +16,10 @@
 
 /* Takes the byte-range locks, if the file needs any, for a handle that has the file's keys. Returns 0, -EBUSY if
  * another service is in the way, or the error that ends the acquire. */
-int file_range_try(struct paxshm_lock_handle *l, uint32_t flags);
+int file_range_try(struct paxshm_lock_handle *l, const struct paxshm_acquire *how);
 
 /* Returns whether file_range_try() would still return -EBUSY, for a handle that has given its keys back. */
-bool file_range_is_busy(const struct paxshm_lock_handle *l, uint32_t flags);
+bool file_range_is_busy(const struct paxshm_lock_handle *l, const struct paxshm_acquire *how);
 
 /* Returns the pause that follows so many refusals. */
 uint64_t file_range_pause_ns(uint32_t refusals);
@@ -27,7 +27,7 @@ uint64_t file_range_pause_ns(uint32_t refusals);
 /* Replaces the byte-range locks with new ones in the handle's mode. After an error, the old ones stay. */
 int file_range_renew(struct paxshm_lock_handle *l, bool has_converted);
 
-/* Releases the byte-range locks, and whatever a refused try has left. Returns false if they were lost. */
+/* Releases the byte-range locks, and the mark of a wait. Returns false if they were lost. */
 bool file_range_release(const struct paxshm_lock_handle *l);
 
 #endif

@@ -76,8 +76,11 @@ static struct file_step fail(struct paxshm_lock_handle *l, int error)
 
 static struct file_step pause_without_keys(struct file_exclusion *x)
 {
-	uint64_t pause_ns = file_range_pause_ns(FILE_RANGE_REFUSALS + x->rounds++);
+	uint64_t pause_ns = file_range_pause_ns(FILE_RANGE_REFUSALS + x->rounds);
 
+	if (x->is_behind_other)
+		pause_ns = turn_pause_ns(&x->turn);
+	x->rounds++;
 	x->refusals = 0;
 	return (struct file_step){ .kind = FILE_BEGIN_ANEW, .until_ns = sys_now_ns() + pause_ns };
 }
@@ -88,7 +91,7 @@ static struct file_step begin_anew(struct paxshm_lock_handle *l)
 	return pause_without_keys(l->file);
 }
 
-/* It keeps what the refused tries have left in `range`, because it goes on waiting for the other service. */
+/* It keeps its turn, because it goes on waiting for the other service. */
 static struct file_step wait_behind_other(struct paxshm_lock_handle *l)
 {
 	put_keys(l);
@@ -123,7 +126,7 @@ static int state_of_keys(const struct paxshm_lock_handle *l)
 static struct file_step try_ranges(struct paxshm_lock_handle *l, const struct paxshm_acquire *how)
 {
 	struct file_exclusion *x = l->file;
-	int rc = file_range_try(l, how->flags);
+	int rc = file_range_try(l, how);
 	int state = state_of_keys(l); /* the file server may have taken longer than the lease */
 
 	if (state == -ENETUNREACH && !awaits_quorum(how))
@@ -148,7 +151,7 @@ static struct file_step after_pause_without_keys(struct paxshm_lock_handle *l, c
 
 	if (!has_lease)
 		file_sequence_give_back(l);
-	if (l->file->is_behind_other && file_range_is_busy(l, how->flags))
+	if (l->file->is_behind_other && file_range_is_busy(l, how))
 		return pause_without_keys(l->file);
 	return ask_first(l);
 }

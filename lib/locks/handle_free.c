@@ -7,6 +7,7 @@
 /* It releases no key: the handle holds none, or its session is closed or is that of the parent process. */
 static void free_exclusion(struct file_exclusion *x)
 {
+	turn_end(&x->turn);
 	(void)range_lock_release(&x->range, false);
 	if (x->link && link_key_unref(x->link))
 		link_key_free(x->link);

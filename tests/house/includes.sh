@@ -56,7 +56,7 @@ may() {
 	lib/base/version.h) case $2 in lib/paxshm.h) return 0 ;; esac ;;
 	lib/base/* | lib/process/*) ;;
 	lib/convention/* | lib/file/* | lib/job/*) case $2 in "${1%/*}"/*) return 0 ;; esac ;;
-	lib/file_lock/hidden/*) case $2 in lib/file_lock/hidden/* | lib/file/* | lib/once/marker.h) return 0 ;; esac ;;
+	lib/file_lock/hidden/*) case $2 in lib/file_lock/hidden/* | lib/file/*) return 0 ;; esac ;;
 	shm/*) case $2 in shm/*) return 0 ;; esac ;;
 	net/*) case $2 in net/*) return 0 ;; esac ;;
 	lib/*) case $2 in lib/* | shm/*) return 0 ;; esac ;;

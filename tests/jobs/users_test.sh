@@ -102,9 +102,108 @@ test_owner_opens_the_shared_lock_file_to_a_new_colleague() {
 	exits 0 as $ada paxctl lock --file ada/file -- true
 	chgrp $physics ada && chmod 2775 ada || exit 1
 	exits 69 as $bob paxctl lock -n --file ada/file -- true
-	prints "ask its owner, user $ada,"
+	prints "ask its owner, user $ada,.*: chmod a\+rw "
 	exits 0 as $ada paxctl lock --file ada/other -- true
 	exits 0 as $bob paxctl lock -n --file ada/file -- true
+	[ "$(stat -c '%a %g' ada/.paxshm-locks)" = "664 $physics" ] || fail "it is now $(ls -ln ada/.paxshm-locks)"
+}
+
+remedy() { sed -n '$s/.*: //p' "$here/data/out"; }
+
+test_nothing_lies_in_a_shared_checkout_and_outsiders_can_copy_it() {
+	install -d -o $ada -g $physics -m 2775 ada/checkout ada/checkout/empty
+	for path in ada/checkout/file ada/checkout/empty ada/checkout; do
+		hold "${path##*/}" as $ada sh -c 'umask 077 && exec "$@"' sh paxctl lock --file $path
+		is_taken $path as $bob paxctl lock -n --file $path
+		let_go "${path##*/}"
+	done
+	exits 0 as $bob paxctl lock --file ada/checkout/file -- true
+	[ "$(hidden_files)" = ./ada/.paxshm-locks ] || fail "the hidden files are: $(hidden_files)"
+	exits 0 setpriv --reuid 61003 --regid 61003 --clear-groups tar cf - ada
+}
+
+test_colleague_who_can_write_only_the_file_is_excluded() {
+	install -o $ada -g $physics -m 660 /dev/null ada/store/file
+	hold owner as $ada paxctl lock --file ada/store/file
+	is_taken 'the colleague' as $bob paxctl lock -n --file ada/store/file
+	let_go owner
+	hold colleague as $bob paxctl lock --file ada/store/file
+	is_taken 'the owner' as $ada paxctl lock -n --file ada/store/file
+	let_go colleague
+}
+
+test_reader_of_a_lone_users_file_is_refused_and_then_excluded() {
+	install -o $ada -m 644 /dev/null ada/store/file
+	exits 0 as $ada paxctl lock --file ada/store/file -- true
+	exits 69 as $bob paxctl lock -n --shared --file ada/store/file -- true
+	prints "user $ada exclude no other user.* --private"
+	exits 0 as $ada sh -c "$(remedy)"
+	hold reader as $bob paxctl lock --shared --file ada/store/file
+	is_taken 'the owner' as $ada paxctl lock -n --file ada/store/file
+	let_go reader
+	hold writer as $ada paxctl lock --file ada/store/file
+	is_taken 'the reader' as $bob paxctl lock -n --shared --file ada/store/file
+	let_go writer
+}
+
+# The second user can only read the upper file, and so creates one of his own.
+test_guest_who_cannot_write_the_shared_lock_file_is_excluded() {
+	install -d -o $ada -g $physics -m 2775 ada/exchange
+	install -o 0 -m 644 /dev/null ada/.paxshm-locks
+	install -o $bob -m 644 /dev/null ada/exchange/file
+	hold earlier as $ada paxctl lock --shared --file ada/exchange/file
+	is_taken 'the writer' as $bob paxctl lock -n --file ada/exchange/file
+	let_go earlier
+	hold guest as $bob paxctl lock --file ada/exchange/file
+	is_taken 'the reader' as $ada paxctl lock -n --shared --file ada/exchange/file
+	let_go guest
+}
+
+test_container_in_a_colleagues_directory_is_refused_and_then_excluded() {
+	install -d -o $ada -g $physics -m 2770 group/cache
+	mkdir "$here/bound" && mount --bind group/cache "$here/bound" || exit 1
+	exits 0 as $ada paxctl lock --file group/cache/file -- true
+	exits 69 as $bob paxctl lock -n --file "$here/bound/file" -- true
+	exits 0 as $bob sh -c "$(remedy)"
+	exits 0 as $bob paxctl lock -n --file "$here/bound/file" -- true
+	hold outside as $ada paxctl lock --file group/cache/file
+	is_taken 'the container' as $bob paxctl lock -n --file "$here/bound/file"
+	let_go outside
+}
+
+test_two_users_exclude_each_other_in_a_public_directory() {
+	install -d -m 1777 public
+	hold public as $ada paxctl lock --file public/job.lock
+	is_taken 'the second user' as $bob paxctl lock -n --file public/job.lock
+	let_go public
+}
+
+test_jobs_without_a_home_exclude_each_other_on_an_overlay() {
+	mkdir lower upper spare image
+	if ! mount -t overlay -o lowerdir=lower,upperdir=upper,workdir=spare overlay image 2>/dev/null; then
+		not_tried 'a lock on an overlay (no overlayfs)'
+		return 0
+	fi
+	install -d -o $ada -g $ada image/app && chmod -R a-w "$here/$ada" && export PAXSHM_JOB_INTERFACE=lo
+	hold overlay as $ada paxctl job -- paxctl lock --file image/app/file
+	is_taken 'another job' as $ada paxctl job -- paxctl lock -n --file image/app/file
+	let_go overlay
+}
+
+test_a_strangers_file_does_not_slow_a_private_path() {
+	install -d -o $ada -m 700 group/private
+	install -o $bob -m 666 /dev/null group/.paxshm-locks.$ada
+	exits 0 as $ada paxctl lock --file group/private/file -- true
+	[ ! -s group/.paxshm-locks.$ada ] || fail "the holder has used the stranger's file"
+}
+
+test_root_and_the_owner_exclude_each_other_in_a_private_directory() {
+	chmod 700 ada/store
+	use_home "$here/0"
+	exits 0 paxctl lock --file ada/store/file -- true
+	hold private as $ada paxctl lock --file ada/store/file
+	is_taken root paxctl lock -n --file ada/store/file
+	let_go private
 }
 
 waits_for_once() { as $ada paxctl why --file ada/out | grep 'waits' | grep -qv nobody; }

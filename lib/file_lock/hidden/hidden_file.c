@@ -3,8 +3,6 @@
 #include "lib/file_lock/hidden/hidden_file.h"
 
 #include <inttypes.h>
-#include <linux/posix_acl_xattr.h>
-#include <sys/xattr.h>
 
 #include "lib/base/clock.h"
 #include "lib/base/print.h"
@@ -40,45 +38,29 @@ ssize_t hidden_file_read(const char *path, char *ret_text, size_t cap, struct st
 	return fd < 0 ? fd : small_file_consume(fd, ret_text, cap);
 }
 
-/* Gives the file the ACL of its directory, without the rights of those who may only read there. */
-static void copy_writers_of_acl(int fd, const char *path)
+bool hidden_file_exists(const char *path)
 {
-	struct {
-		struct posix_acl_xattr_header header;
-		struct posix_acl_xattr_entry entries[128];
-	} acl = { 0 };
-	char directory[HIDDEN_PATH_BYTES];
-
-	snprintf(directory, sizeof(directory), "%.*s", (int)(strrchr(path, '/') - path), path);
-	ssize_t len = getxattr(directory, "system.posix_acl_access", &acl, sizeof(acl));
-
-	for (size_t i = 0; i < ARRAY_LEN(acl.entries); i++)
-		acl.entries[i].e_perm = acl.entries[i].e_perm & W_OK ? R_OK | W_OK : 0;
-	if (len > 0)
-		(void)fsetxattr(fd, "system.posix_acl_access", &acl, (size_t)len, 0);
+	return lstat(path, &(struct stat){ 0 }) == 0;
 }
 
-/* Whoever can read a file can lock it, and so could stall its other users. */
-void hidden_file_admit_writers(int fd, const char *path, const struct stat *directory)
+bool hidden_file_can_open(const char *path, int flags)
 {
-	bool has_group = !fchown(fd, directory->st_uid, directory->st_gid) || !fchown(fd, (uid_t)-1, directory->st_gid);
-	mode_t writers =
-		S_IWUSR | (directory->st_mode & (has_group || directory->st_mode & S_IWOTH ? S_IWGRP | S_IWOTH : 0));
+	int fd = hidden_file_open(path, flags, &(struct stat){ 0 });
 
-	(void)fchmod(fd, writers | writers << 1);
-	copy_writers_of_acl(fd, path);
+	if (fd >= 0)
+		close(fd);
+	return fd >= 0;
 }
 
-static int create(const char *path, const char *text, const struct stat *directory)
+static int create(const char *path, const char *text, struct writers writers)
 {
 	int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | (*text ? 0 : NO_LUSTRE_OBJECT), 0600);
+	struct stat st;
 
 	if (fd < 0)
 		return -errno;
-	if (directory)
-		hidden_file_admit_writers(fd, path, directory);
-	else
-		(void)fchmod(fd, 0644);
+	if (fstat(fd, &st) == 0)
+		(void)writers_admit(writers, fd, &st);
 	int rc = *text && write(fd, text, strlen(text)) < 0 ? -errno : 0;
 
 	if (close(fd) < 0 && rc == 0)
@@ -88,20 +70,45 @@ static int create(const char *path, const char *text, const struct stat *directo
 	return rc;
 }
 
-int hidden_file_publish(const char *path, const char *text, const struct stat *directory)
+static int create_draft(const char *path, const char *text, struct writers writers, char ret[HIDDEN_PATH_BYTES])
+{
+	uint64_t unique = hash_mix(clock_ns(CLOCK_REALTIME)) ^ (uint64_t)getpid();
+
+	snprintf(ret, HIDDEN_PATH_BYTES, "%s.%016" PRIx64, path, unique);
+	int rc = create(ret, text, writers);
+
+	return rc == -EEXIST ? -EIO : rc;
+}
+
+int hidden_file_publish(const char *path, const char *text, struct writers writers)
 {
 	char draft[HIDDEN_PATH_BYTES];
-
-	snprintf(draft, sizeof(draft), "%s.%016" PRIx64, path, hash_mix(clock_ns(CLOCK_REALTIME)) ^ (uint64_t)getpid());
-	int rc = create(draft, text, directory);
+	int rc = create_draft(path, text, writers, draft);
 
 	if (rc)
-		return rc == -EEXIST ? -EIO : rc;
+		return rc;
 	rc = link(draft, path) < 0 ? -errno : 0;
 	unlink(draft);
 	if (rc == -EPERM || rc == -ENOSYS || rc == -EOPNOTSUPP) /* The file system has no hard links. */
-		rc = create(path, text, directory);
+		rc = create(path, text, writers);
 	return rc;
+}
+
+int hidden_file_replace(const char *path, const char *text, struct writers writers)
+{
+	char draft[HIDDEN_PATH_BYTES];
+	int rc = create_draft(path, text, writers, draft);
+
+	if (rc == 0 && rename(draft, path) < 0) {
+		rc = -errno;
+		unlink(draft);
+	}
+	return rc;
+}
+
+bool hidden_file_has_no_room(int rc)
+{
+	return rc == -ENOSPC || rc == -EDQUOT;
 }
 
 bool hidden_file_is_out_of_reach(int rc)
@@ -127,15 +134,17 @@ static size_t plain_in_quotes(const char *at, size_t len)
 	return *at == '\'' ? 0 : printable_length(at, len);
 }
 
-/* A command that was cut could remove another file, so a path that is too long gives way to the file's name. */
-void hidden_file_advise_removal(char why[HIDDEN_WHY_BYTES], const char *path)
+/* A command that was cut could change another file, so a path that is too long gives way to the file's name. */
+int hidden_file_advise(char why[HIDDEN_WHY_BYTES], const char *command, const char *path)
 {
 	char escaped[4 * HIDDEN_WHY_BYTES + 1];
 	size_t len = strlen(why), room = HIDDEN_WHY_BYTES - len;
 
 	escape_bytes(path, strnlen(path, HIDDEN_WHY_BYTES), plain_in_quotes, escaped);
-	const char *quote = path[strspn(path, PLAIN_IN_SHELL)] ? "'" : "", *dollar = strcmp(escaped, path) ? "$" : "";
+	const char *quote = path[strspn(path, PLAIN_IN_SHELL)] ? "'" : "";
+	const char *dollar = strcmp(escaped, path) ? "$" : "";
 
-	if ((size_t)snprintf(why + len, room, ": rm %s%s%s%s", dollar, quote, escaped, quote) >= room)
-		snprintf(why + len, room, " in a directory above the file: rm %s", strrchr(path, '/') + 1);
+	if ((size_t)snprintf(why + len, room, ": %s %s%s%s%s", command, dollar, quote, escaped, quote) >= room)
+		snprintf(why + len, room, " in a directory above the file: %s %s", command, strrchr(path, '/') + 1);
+	return -EHOSTDOWN;
 }

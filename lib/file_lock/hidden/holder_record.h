@@ -4,7 +4,7 @@
  * share records, and any colleague can write them. So a record never grants a lock: it only causes a refresh, a report
  * or a refusal.
  *
- * Used by: range_lock.c.
+ * Used by: lock_file.c.
  */
 #ifndef PAXSHM_LIB_FILE_LOCK_HIDDEN_HOLDER_RECORD_H
 #define PAXSHM_LIB_FILE_LOCK_HIDDEN_HOLDER_RECORD_H

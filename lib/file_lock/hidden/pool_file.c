@@ -11,43 +11,74 @@
 #include "lib/base/base.h"
 #include "lib/base/print.h"
 #include "lib/file/path.h"
-#include "lib/file_lock/hidden/tree.h"
 
 #define TEXT_BYTES (PATH_MAX + 256)
 #define LOOKS 4
 #define IDLE_US 2500000u /* a member that is left takes a free voter sooner */
 
-#define IF_WRITABLE "do not exclude this program yet; when those that run now have ended, run once"
+#define WHEN_ENDED "; when those that run now have ended, run once"
+#define IF_WRITABLE "do not exclude this program yet" WHEN_ENDED
 #define IF_READ_ONLY \
 	"cannot exclude this program, because it cannot write the directory; lock as they do (see PAXSHM_POOL), " \
 	"or if no other job changes the files, run it under: paxctl job --private"
+#define OTHER_VIEW \
+	"some of your jobs see this directory at another path and under another name of its server, and do not " \
+	"exclude this program yet" WHEN_ENDED
+
+/* How a process sees the directory of a pool file. All three are hashes, and 0 in a file that lacks them. */
+struct view {
+	uint64_t place, path, source;
+};
 
 struct pool_file {
 	struct lock_service service; /* its directory points into `text` */
 	uint64_t inode;              /* of the directory in which the file was created */
+	struct view view;            /* of the process that wrote it */
 	char text[TEXT_BYTES];
 };
 
-/* Returns 0 or -errno. -ENXIO means that the file is no pool file of this user. */
-static int read_pool_file(const char *path, struct pool_file *ret)
+static struct view view_of(const struct tree *t, size_t directory)
+{
+	return (struct view){ .place = place_in_mount(&t->mount, t->path, directory),
+			      .path = hash_bytes(0, t->path, directory),
+			      .source = t->mount.source };
+}
+
+/* Two holders of one service exclude each other if their paths or their places are equal. If both differ while the
+ * source does not, the directory was renamed. A local disk has one source, but its number may change at a reboot. */
+static bool shares_no_key(const struct tree *t, struct view a, struct view b)
+{
+	if (t->mount.kind == MOUNT_LOCAL || !a.source || !b.source)
+		return false;
+	return a.place != b.place && a.path != b.path && a.source != b.source;
+}
+
+/* Returns 0 or -errno. -ENXIO means that the file is no pool file of that owner. */
+static int read_pool_file(const char *path, uid_t owner, struct pool_file *ret)
 {
 	struct stat st;
 	ssize_t len = hidden_file_read(path, ret->text, sizeof(ret->text), &st);
 
 	if (len < 0)
 		return (int)len;
-	const char *line_end = strchr(ret->text, '\n');
+	char *line_end = strchr(ret->text, '\n');
+
+	if (st.st_uid != owner || !line_end)
+		return -ENXIO;
+	*line_end = ret->text[len - 1] = '\0';
+	ret->service.directory = line_end + 1;
+	ret->view = (struct view){ 0 };
 
 	/* NOLINTNEXTLINE(cert-err34-c): a number that overflows only names another service */
-	int fields = sscanf(ret->text, "paxshm-pool %*u %" SCNx64 " %" SCNx64 " %" SCNx64, &ret->service.id,
-			    &ret->service.place, &ret->inode);
+	int fields = sscanf(ret->text,
+			    "paxshm-pool %*u %" SCNx64 " %" SCNx64 " %" SCNx64 " %" SCNx64 " %" SCNx64 " %" SCNx64,
+			    &ret->service.id, &ret->service.place, &ret->inode, &ret->view.place, &ret->view.path,
+			    &ret->view.source);
 
-	if (st.st_uid != geteuid() || fields != 3 || !line_end)
-		return -ENXIO;
-	ret->text[len - 1] = '\0';
-	ret->service.directory = line_end + 1;
-	return 0;
+	return fields >= 3 ? 0 : -ENXIO;
 }
+
+/* ---- other services of this user ---- */
 
 /* Returns the count in the name of the pool's owner file if that has no owner, and otherwise 0. */
 static uint64_t count_if_free(const char *directory)
@@ -78,91 +109,196 @@ static bool is_idle_or_gone(const struct lock_service *pool)
 }
 
 /* Returns -EAGAIN if the file exists now, or another -errno. */
-static int create_lock_file(const struct tree *t, size_t directory, const struct stat *of_directory)
+static int create_lock_file(const struct tree *t, size_t directory)
 {
+	struct writers writers = tree_writers_of_lock_file(t, directory, t->writers);
 	char path[HIDDEN_PATH_BYTES];
-
-	int rc = hidden_file_publish(tree_path(t, directory, SHARED_LOCK_FILE, path), "", of_directory);
+	int rc = hidden_file_publish(tree_hidden_path(t, directory, SHARED_LOCK_FILE, path), "", writers);
 
 	return rc == 0 || rc == -EEXIST ? -EAGAIN : rc;
 }
 
-/* Returns 0 if the directory has no pool file of another service that may be in use, or as pool_file_decide(). */
+/* Makes the later holders of a service take byte-range locks. Returns 0 if it has no holders now, or -EHOSTDOWN. */
+static int meet_other(const struct tree *t, size_t directory, const struct pool_file *other, bool is_own, char *why)
+{
+	const char *pool = other->service.directory;
+	char path[HIDDEN_PATH_BYTES];
+	int rc = create_lock_file(t, directory);
+	bool is_read_only = hidden_file_is_out_of_reach(rc); /* An idle pool could begin to write at any time. */
+
+	tree_hidden_path(t, directory, POOL_FILE, path);
+	if (rc == -EAGAIN && !is_own && is_idle_or_gone(&other->service)) {
+		unlink(path);
+		return 0;
+	}
+	if (is_own && !is_read_only)
+		print_into(why, HIDDEN_WHY_BYTES, OTHER_VIEW);
+	else
+		print_into(why, HIDDEN_WHY_BYTES, "files here are locked through %s%.200s, whose jobs %s",
+			   *pool ? "the pool " : "the site's agents", pool, is_read_only ? IF_READ_ONLY : IF_WRITABLE);
+	return is_read_only ? -EHOSTDOWN : hidden_file_advise(why, "rm", path);
+}
+
+/* Returns 0 if the directory has no pool file of holders who may be unaware of this one, or as pool_file_decide(). */
 static int pass_other(const struct tree *t, size_t directory, const struct lock_service *me, char *why)
 {
 	char path[HIDDEN_PATH_BYTES];
 	struct pool_file other;
 	struct stat st;
-	int rc = read_pool_file(tree_path(t, directory, POOL_FILE, path), &other);
+	int rc = read_pool_file(tree_hidden_path(t, directory, POOL_FILE, path), geteuid(), &other);
 
-	if (rc || other.service.id == me->id)
+	if (rc)
 		return hidden_file_is_out_of_reach(rc) ? 0 : rc;
-	if (stat(tree_path(t, directory, "", path), &st) < 0)
-		return -errno;
-	bool is_stale =
-		other.inode != st.st_ino || (me->place && other.service.place == me->place); /* copied, or renewed */
+	bool is_own = other.service.id == me->id;
 
-	tree_path(t, directory, POOL_FILE, path);
-	rc = is_stale ? 0 : create_lock_file(t, directory, &st);
-	if (is_stale || (rc == -EAGAIN && is_idle_or_gone(&other.service))) {
-		unlink(path);
+	if (is_own && !shares_no_key(t, other.view, view_of(t, directory)))
 		return 0;
-	}
-	bool is_read_only = hidden_file_is_out_of_reach(rc); /* An idle pool could begin to write at any time. */
+	if (stat(tree_directory(t, directory, path), &st) < 0)
+		return -errno;
+	bool is_copy = other.inode != st.st_ino;
+	bool was_renewed = !is_own && me->place && other.service.place == me->place;
 
-	print_into(why, HIDDEN_WHY_BYTES, "files here are locked through %s%.200s, whose jobs %s",
-		   *other.service.directory ? "the pool " : "the site's agents", other.service.directory,
-		   is_read_only ? IF_READ_ONLY : IF_WRITABLE);
-	if (!is_read_only)
-		hidden_file_advise_removal(why, path);
-	return -EHOSTDOWN;
+	if (!is_copy && !was_renewed)
+		return meet_other(t, directory, &other, is_own, why);
+	unlink(tree_hidden_path(t, directory, POOL_FILE, path));
+	return 0;
 }
 
-/* A container's pool file lies below the top. Above a top with colleagues, a pool file concerns other files. */
+/* A container's pool file lies below the top. */
 static int pass_others(const struct tree *t, const struct lock_service *me, char *why)
 {
 	int rc = 0;
 
-	for (size_t at = t->has_colleagues ? tree_next(t, t->top) : t->first; at < t->end && rc == 0;
-	     at = tree_next(t, at))
+	for (size_t at = t->first; at < t->end && rc == 0; at = tree_next(t, at))
 		rc = pass_other(t, at, me, why);
 	return rc;
 }
 
-/* One that this user cannot open would exclude nobody. */
-static bool has_lock_file(const struct tree *t)
+/* ---- other users ---- */
+
+size_t pool_file_find_owners(const struct tree *t)
 {
 	char path[HIDDEN_PATH_BYTES];
+	struct pool_file found;
+	struct stat st;
 
+	if (t->of_last.st_uid == geteuid())
+		return 0;
 	for (size_t at = t->first; at < t->end; at = tree_next(t, at)) {
-		int fd = hidden_file_open(tree_path(t, at, SHARED_LOCK_FILE, path), O_RDONLY, &(struct stat){ 0 });
-
-		if (fd >= 0)
-			close(fd);
-		if (!hidden_file_is_out_of_reach(fd))
-			return true;
+		if (read_pool_file(tree_hidden_path(t, at, POOL_FILE, path), t->of_last.st_uid, &found))
+			continue;
+		if (stat(tree_directory(t, at, path), &st) == 0 && st.st_ino == found.inode)
+			return at;
 	}
+	return 0;
+}
+
+/* Even a file that this user cannot open shows that others take byte-range locks. In a public directory, any stranger
+ * could have left such a file. An error counts as a file. */
+static bool has_lock_file_in(const struct tree *t, size_t directory)
+{
+	char path[HIDDEN_PATH_BYTES];
+	struct stat st;
+	int fd = hidden_file_open(tree_hidden_path(t, directory, SHARED_LOCK_FILE, path), O_RDONLY, &st);
+
+	if (fd >= 0) {
+		close(fd);
+		return !tree_is_intruder(t, directory, &st);
+	}
+	if (fd == -EACCES && !tree_is_public_top(t, directory))
+		return hidden_file_exists(path);
+	return !hidden_file_is_out_of_reach(fd);
+}
+
+static bool has_lock_file(const struct tree *t)
+{
+	for (size_t at = t->first; at < t->end; at = tree_next(t, at))
+		if (has_lock_file_in(t, at))
+			return true;
 	return false;
+}
+
+/* Anybody could create a file there, as with `flock /tmp/job.lock`. */
+static bool is_in_public_directory(const char *path)
+{
+	char directory[HIDDEN_PATH_BYTES];
+	struct stat st;
+	struct tree t;
+
+	snprintf(directory, sizeof(directory), "%.*s/", (int)(strrchr(path, '/') - path), path);
+	if (stat(directory, &st) < 0 || !tree_is_public(&st))
+		return false;
+	return tree_find(path, &t) < 0 || !tree_is_private(&t);
+}
+
+bool pool_file_misses(const char *path)
+{
+	char inside[HIDDEN_PATH_BYTES];
+	struct stat st;
+	struct tree t;
+	int exists = tree_examine_file(path, &st);
+
+	if (exists < 0)
+		return true;
+	if (!exists)
+		return is_in_public_directory(path);
+	snprintf(inside, sizeof(inside), "%s/" SHARED_LOCK_FILE, path);
+	if (S_ISDIR(st.st_mode) && hidden_file_exists(inside))
+		return true;
+	if (!writers_include_others(writers_of(path, &st, place_find_mount(path).kind)))
+		return false;
+	return tree_find(path, &t) < 0 || !tree_is_private(&t);
+}
+
+/* ---- this service ---- */
+
+static void describe_service(const struct tree *t, const struct lock_service *me, char ret[TEXT_BYTES])
+{
+	struct view view = view_of(t, t->top);
+
+	snprintf(ret, TEXT_BYTES,
+		 "paxshm-pool 1 %016" PRIx64 " %016" PRIx64 " %" PRIx64 " %016" PRIx64 " %016" PRIx64 " %016" PRIx64
+		 "\n%s\n",
+		 me->id, me->place, (uint64_t)t->of_top.st_ino, view.place, view.path, view.source, me->directory);
+}
+
+/* Other services would take a file with another inode for a copy. After a rename, the view describes nobody. */
+static bool is_outdated(const struct tree *t, const struct pool_file *own)
+{
+	struct view view = view_of(t, t->top);
+
+	if (own->inode != t->of_top.st_ino || !own->view.source)
+		return true;
+	return own->view.source == view.source && own->view.place != view.place && own->view.path != view.path;
 }
 
 /* Returns 0 if the top has the service's pool file, -EAGAIN if it has a new one, or -errno. -EEXIST: it has another
  * file. */
 static int name_service(const struct tree *t, const struct lock_service *me)
 {
+	struct writers only_this_user = { .kind = WRITERS_USER };
 	char path[HIDDEN_PATH_BYTES];
 	struct pool_file found;
-	int rc = read_pool_file(tree_path(t, t->top, POOL_FILE, path), &found);
+	int rc = read_pool_file(tree_hidden_path(t, t->top, POOL_FILE, path), geteuid(), &found);
+	bool is_own = rc == 0 && found.service.id == me->id;
 
-	if (rc == 0 && found.service.id == me->id && found.inode == t->of_top.st_ino)
+	if (is_own && !is_outdated(t, &found))
 		return 0;
-	if (rc == 0 && found.service.id == me->id)
-		unlink(path); /* Other services would take it for a copy. */
-	else if (rc != -ENOENT)
+	if (!is_own && rc != -ENOENT)
 		return rc == 0 || hidden_file_is_out_of_reach(rc) ? -EEXIST : rc;
-	snprintf(found.text, sizeof(found.text), "paxshm-pool 1 %016" PRIx64 " %016" PRIx64 " %" PRIx64 "\n%s\n",
-		 me->id, me->place, (uint64_t)t->of_top.st_ino, me->directory);
-	rc = hidden_file_publish(path, found.text, NULL);
+	describe_service(t, me, found.text);
+	if (is_own)
+		rc = hidden_file_replace(path, found.text, only_this_user);
+	else
+		rc = hidden_file_publish(path, found.text, only_this_user);
 	return rc == 0 || rc == -EEXIST ? -EAGAIN : rc;
+}
+
+static bool may_meet_others(const struct tree *t, const struct lock_service *me)
+{
+	bool has_colleagues = !tree_is_private(t) && writers_include_others(t->writers);
+
+	return me->kind == SERVICE_JOB || has_colleagues || has_lock_file(t) || pool_file_find_owners(t);
 }
 
 /* Returns -EAGAIN after it has created a hidden file: only a later look shows whether another service did so too. The
@@ -170,27 +306,28 @@ static int name_service(const struct tree *t, const struct lock_service *me)
  * only if no shared lock file is. */
 static int look(const char *path, const struct lock_service *me, char *why)
 {
-	bool is_job = me->kind == SERVICE_JOB;
 	struct tree t;
-	int rc = tree_find(path, is_job, &t);
+	int rc = tree_find(path, &t);
 
-	if (rc || (is_job && !t.mount.has_locks))
-		return rc ? rc : -ENOLCK;
-	bool meets_others = t.has_colleagues || has_lock_file(&t);
+	if (rc)
+		return rc;
+	if (me->kind == SERVICE_JOB && !t.mount.has_locks)
+		return -ENOLCK;
+	bool meets_others = may_meet_others(&t, me);
 
 	if ((rc = pass_others(&t, me, why)))
 		return rc;
 	if (meets_others)
-		return t.has_colleagues || is_job ? RANGE_ON_TOP : RANGE_ON_EXISTING;
-	if (!t.top)
+		return RANGE_NEEDED;
+	if (!t.top || tree_is_public(&t.of_top))
 		return RANGE_UNMARKED;
-	rc = is_job ? -EEXIST : name_service(&t, me);
+	rc = name_service(&t, me);
 	if (rc == 0)
 		return has_lock_file(&t) ? -EAGAIN : RANGE_NEEDLESS;
 	if (rc == -EEXIST)
-		rc = create_lock_file(&t, t.top, &t.of_top);
+		rc = create_lock_file(&t, t.top);
 	/* Where this service can create no file, no other one of the user can. */
-	return rc == -ENOSPC || rc == -EDQUOT || hidden_file_is_out_of_reach(rc) ? RANGE_UNMARKED : rc;
+	return hidden_file_has_no_room(rc) || hidden_file_is_out_of_reach(rc) ? RANGE_UNMARKED : rc;
 }
 
 /* If the looks do not end, a strange file has the shared lock file's name, which range_lock_acquire() explains. */
@@ -204,7 +341,7 @@ static int decide(const char *path, const struct lock_service *me, char *why)
 		path_refresh(refreshed);
 		rc = look(path, me, why);
 	}
-	return rc == -EAGAIN ? RANGE_ON_TOP : rc;
+	return rc == -EAGAIN ? RANGE_NEEDED : rc;
 }
 
 int pool_file_decide(const char *path, const struct lock_service *service, char why[HIDDEN_WHY_BYTES])

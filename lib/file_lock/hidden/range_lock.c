@@ -1,274 +1,245 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * A holder begins anew after it has created a shared lock file. So of two holders who create theirs at once, in
+ * different directories, at least one finds the other's.
+ */
 #define _GNU_SOURCE
 #include "lib/file_lock/hidden/range_lock.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <inttypes.h>
 #include <pthread.h>
+#include <stdio.h>
+#include <string.h>
 #include <unistd.h>
 
-#include "lib/base/clock.h"
-#include "lib/file_lock/hidden/byte_range.h"
-#include "lib/file_lock/hidden/holder_record.h"
-#include "lib/once/marker.h"
+#include "lib/base/base.h"
+#include "lib/base/print.h"
 #include "lib/file/path.h"
-#include "lib/file_lock/hidden/tree.h"
+#include "lib/file_lock/hidden/pool_file.h"
 
-#define HOLDER_TEXT_BYTES 40u
+#define PASSES_MAX 4
 
-#define WHEN_IDLE "; when the jobs that lock files here have ended, run"
-#define OTHERS_HAVE_LOCKS "another pool has locked this file with byte-range locks, which do not work here" WHEN_IDLE
-#define STRANGE_FILE "the shared lock file is not a regular file" WHEN_IDLE
-#define HELD_ELSEWHERE "held in another pool"
-#define NO_SPACE "the file system or your quota has no room for a hidden file that excludes others; free some space"
+#define WHEN_IDLE "when the jobs that lock files here have ended"
+#define FOR_READERS "; if nobody changes the file, run this under paxctl job --private; otherwise"
+#define NO_ROOM "the file system or your quota has no room for a hidden file that excludes others; free some space"
 
-struct range_hold {
-	struct range_hold *next;
-	struct byte_range range;
-	pid_t process;
-	uint64_t stamp;
-	bool is_recorded, has_holder_file;
-	char path[]; /* of the shared lock file */
+/* One pass down the path. */
+struct descent {
+	const struct range_request *request;
+	struct range_lock *lock;
+	struct range_obstacle *obstacle;
+
+	struct tree tree;
+	struct stat of_file;    /* zeros if the file is absent */
+	struct writers writers; /* of the file, and of the directories from the top down */
+	size_t end;             /* as tree.end, but it includes the file itself if that is a directory */
+
+	size_t served;    /* the highest directory whose shared lock file serves this holder; 0: none */
+	size_t closed;    /* the lowest whose file does not; 0: none */
+	bool had_no_room; /* for a new shared lock file */
 };
 
-/* NFS would read records from its cache, and write whole pages over those of other clients. */
-static int open_lock_file(const char *path, const struct mount *m, int flags)
+static int begin_descent(struct descent *d)
 {
-	bool is_nfs = m->kind == MOUNT_NFS3 || m->kind == MOUNT_NFS4;
+	const char *path = d->request->path;
+	const struct tree *t = &d->tree;
+	int rc = tree_find(path, &d->tree);
 
-	return hidden_file_open(path, flags | (is_nfs ? O_DIRECT : 0), &(struct stat){ 0 });
-}
-
-static int refuse(struct range_obstacle *obstacle, const char *reason, const char *file_to_remove)
-{
-	snprintf(obstacle->why, sizeof(obstacle->why), "%s", reason);
-	if (file_to_remove)
-		hidden_file_advise_removal(obstacle->why, file_to_remove);
-	return -EHOSTDOWN;
-}
-
-static int held_by(struct range_obstacle *obstacle, uid_t user)
-{
-	obstacle->user = user;
-	if (user != RANGE_LOCK_NO_USER)
-		snprintf(obstacle->why, sizeof(obstacle->why), HELD_ELSEWHERE ", by user %u", (unsigned)user);
-	return -EBUSY;
-}
-
-/* ---- holder files ---- */
-
-static void describe_holder_file(const struct range_hold *h, char path[HIDDEN_PATH_BYTES], char text[HOLDER_TEXT_BYTES])
-{
-	snprintf(path, HIDDEN_PATH_BYTES, "%s-%016" PRIx64, h->path, h->range.file);
-	snprintf(text, HOLDER_TEXT_BYTES, "paxshm-holder 1 %016" PRIx64 "\n", h->range.service);
-}
-
-/* A reader only looks for a holder file, and so does a writer who cannot create one. */
-static int take_holder_file(struct range_hold *h, struct range_obstacle *obstacle)
-{
-	char path[HIDDEN_PATH_BYTES], mine[HOLDER_TEXT_BYTES], found[HOLDER_TEXT_BYTES] = "";
-	struct stat st = { .st_uid = RANGE_LOCK_NO_USER };
-
-	describe_holder_file(h, path, mine);
-	int created = h->range.is_shared ? -EACCES : hidden_file_publish(path, mine, NULL);
-
-	h->has_holder_file = created == 0;
-	if (created != -EEXIST && !hidden_file_is_out_of_reach(created))
-		return created;
-	path_refresh(path);
-	int rc = (int)hidden_file_read(path, found, sizeof(found), &st);
-
-	if (rc == -ENOENT)
-		return created == -EEXIST ? -EBUSY : 0;
-	if (rc < 0 && !hidden_file_is_out_of_reach(rc))
+	if (rc || (rc = tree_examine_file(path, &d->of_file)) < 0)
 		return rc;
-	if (!strcmp(found, mine)) {
-		h->has_holder_file = !h->range.is_shared;
-		return 0;
-	}
-	rc = held_by(obstacle, st.st_uid);
-	obstacle->is_holder_file = true;
-	size_t len = strlen(obstacle->why);
+	bool exists = rc;
+	bool is_directory = S_ISDIR(d->of_file.st_mode) && path[1] && !tree_is_public(&d->of_file);
 
-	snprintf(obstacle->why + len, sizeof(obstacle->why) - len, "; if that holder was killed, run");
-	hidden_file_advise_removal(obstacle->why, path);
-	return rc;
+	d->writers = t->writers;
+	if (exists)
+		d->writers = writers_join(d->writers, writers_of(path, &d->of_file, t->mount.kind));
+	d->end = is_directory ? t->end + 1 : t->end;
+	return 0;
 }
 
-static void remove_holder_file(const struct range_hold *h)
+/* The file itself is the last directory, and nothing follows its name. */
+static size_t next_directory(const struct descent *d, size_t directory)
 {
-	char path[HIDDEN_PATH_BYTES], mine[HOLDER_TEXT_BYTES], found[HOLDER_TEXT_BYTES];
-
-	describe_holder_file(h, path, mine);
-	if (hidden_file_read(path, found, sizeof(found), &(struct stat){ 0 }) > 0 && !strcmp(found, mine))
-		unlink(path);
+	return directory == d->tree.end ? d->end : tree_next(&d->tree, directory);
 }
 
-/* ---- one shared lock file ---- */
-
-static int read_records(const struct range_hold *h, int fd, struct holder_records *ret)
+static bool is_shared_path(const struct descent *d)
 {
-	*ret = (struct holder_records){ 0 };
-	return h->range.mount.kind == MOUNT_LUSTRE ? 0 : holder_record_read(fd, h->range.file, ret);
+	return !tree_is_private(&d->tree) && writers_include_others(d->writers);
 }
 
-static bool is_of_other_service(const struct range_hold *h, const struct holder_record *record)
+/* ---- the shared lock files that exist ---- */
+
+static int take_existing(struct descent *d, size_t directory)
 {
-	return record->file == h->range.file && record->service != h->range.service;
-}
-
-/* Makes the record this service's. Returns whether it had to write. Without a record, each stamp is a new one. */
-static bool record_holder(struct range_hold *h, int fd, const struct holder_records *found, uint32_t flags)
-{
-	const struct holder_record *last = &found->record;
-	struct holder_record mine = { .file = h->range.file,
-				      .service = h->range.service,
-				      .user = geteuid(),
-				      .flags = flags | (h->range.is_shared ? 0 : RECORD_EXCLUSIVE) };
-
-	if (last->file == mine.file && last->service == mine.service && (last->flags & mine.flags) == mine.flags) {
-		h->stamp = last->stamp;
-		h->is_recorded = true;
-		return false;
-	}
-	if (h->range.mount.kind != MOUNT_LUSTRE)
-		h->stamp = mine.stamp = hash_mix(clock_ns(CLOCK_REALTIME)) ^ mine.service;
-	return h->is_recorded = found->is_ours && holder_record_write(fd, &mine) == 0;
-}
-
-/* A holder with the kernel's locks writes the record, and then reads the demand for holder files. One without them
- * writes the demand, and then reads the record. So one of the two always sees the other. */
-static int announce(struct range_hold *h, int fd, bool has_range, struct holder_records *found)
-{
-	if (found->needs_holder_files)
-		return 0;
-	bool has_written =
-		has_range ? record_holder(h, fd, found, 0) : found->is_ours && !holder_record_demand_holder_files(fd);
-
-	return has_written ? read_records(h, fd, found) : 0;
-}
-
-static int take(struct range_hold *h, int fd, bool is_of_job, struct range_obstacle *obstacle)
-{
-	int rc = byte_range_lock(&h->range, fd);
-	struct holder_records found;
-	bool has_range = rc == 0;
-
-	if (rc == -EBUSY) {
-		(void)read_records(h, fd, &found);
-		return held_by(obstacle,
-			       is_of_other_service(h, &found.record) ? found.record.user : RANGE_LOCK_NO_USER);
-	}
-	if (h->range.only_tests)
-		return take_holder_file(h, obstacle);
-	if (rc && (rc != -ENOLCK || is_of_job)) /* Nobody would remove the holder file of a killed job. */
-		return rc;
-	if ((rc = read_records(h, fd, &found)) || (rc = announce(h, fd, has_range, &found)))
-		return rc;
-	if (has_range && !found.needs_holder_files)
-		return 0;
-	if (!has_range && is_of_other_service(h, &found.record) && !(found.record.flags & RECORD_HEEDS_HOLDER_FILES))
-		return refuse(obstacle, OTHERS_HAVE_LOCKS, h->path);
-	/* Until the holder file is taken, other holders can come and go. */
-	if ((rc = take_holder_file(h, obstacle)) == 0 && (rc = read_records(h, fd, &found)) == 0)
-		record_holder(h, fd, &found, RECORD_HEEDS_HOLDER_FILES);
-	return rc;
-}
-
-/* The directory may have been opened to others since the file was created. A colleague may have given this name to one
- * of this user's private files, which must stay private. */
-static void admit_new_writers(int fd, const char *path, const struct stat *directory)
-{
-	mode_t writers = directory->st_mode & (S_IWGRP | S_IWOTH);
-	struct holder_records found;
-	struct stat st;
-
-	if (!writers || fstat(fd, &st) < 0 || st.st_uid != geteuid() || st.st_nlink != 1)
-		return;
-	if ((st.st_mode & writers) == writers && st.st_gid == directory->st_gid)
-		return;
-	if (st.st_size == 0 || (holder_record_read(fd, 0, &found) == 0 && found.is_ours))
-		hidden_file_admit_writers(fd, path, directory);
-}
-
-static int refuse_closed_file(struct range_obstacle *obstacle, const char *path, uid_t owner)
-{
-	char reason[HIDDEN_WHY_BYTES];
-
-	snprintf(reason, sizeof(reason),
-		 "this user cannot write the shared lock file; ask its owner, user %u, to lock any file here, which "
-		 "updates its mode; or, when the jobs that lock files here have ended, run",
-		 (unsigned)owner);
-	return refuse(obstacle, reason, path);
-}
-
-/* The output of `once` stays free of the file, because the work may remove that directory or need it empty. */
-static __attribute__((noinline)) bool may_create_inside(const struct range_request *request)
-{
-	struct marker m = { 0 };
-
-	return !request->only_tests && !request->is_look_of_once &&
-	       (marker_resolve(&m, request->path) < 0 || marker_needed(&m) != 1);
-}
-
-/* A shared lock file that this user cannot open is for other users, unless this user would create it there. */
-static int take_in(const struct tree *t, size_t directory, const struct range_request *request, struct range_lock *lock,
-		   struct range_obstacle *obstacle)
-{
+	struct writers writers = tree_writers_of_lock_file(&d->tree, directory, d->writers);
 	char path[HIDDEN_PATH_BYTES];
-	bool is_inside = directory == t->end && t->meets_inside, is_required = is_inside || directory == t->top;
-	const struct stat *of_directory = is_inside ? &t->of_file : &t->of_top;
-	int fd = open_lock_file(tree_path(t, directory, SHARED_LOCK_FILE, path), &t->mount, O_RDWR);
-	struct stat st;
-
-	if (fd == -ENOENT && is_required && (is_inside ? may_create_inside(request) : request->need == RANGE_ON_TOP)) {
-		fd = hidden_file_publish(path, "", of_directory);
-		if (fd == 0 || fd == -EEXIST)
-			fd = open_lock_file(path, &t->mount, O_RDWR);
-	}
-	if (fd == -EROFS)
-		fd = open_lock_file(path, &t->mount, O_RDONLY);
-	if (is_required && fd == -ENXIO)
-		return refuse(obstacle, STRANGE_FILE, path);
-	if (is_required && fd == -EACCES && lstat(path, &st) == 0)
-		return refuse_closed_file(obstacle, path, st.st_uid);
-	if (fd < 0)
-		return hidden_file_is_out_of_reach(fd) ? 0 : fd;
-	if (is_required && !request->only_tests)
-		admit_new_writers(fd, path, of_directory);
-	struct range_hold *h = malloc(sizeof(*h) + strlen(path) + 1);
-	int rc = -ENOMEM;
+	struct range_hold *h;
+	int rc = lock_file_take(&d->tree, directory, writers, d->request, &h, d->obstacle);
 
 	if (h) {
-		/* A service that reaches the directory at two places has two second keys, so it counts as two. */
-		*h = (struct range_hold){ .next = lock->holds, .process = getpid() };
-		h->range.mount = t->mount;
-		h->range.file = hash_bytes(0, t->path + directory, strlen(t->path + directory));
-		h->range.service = hash_mix(request->service.id ^ place_in_mount(&t->mount, t->path, directory));
-		h->range.is_shared = request->is_shared;
-		h->range.permits = request->permits;
-		h->range.permit = request->permit;
-		h->range.only_tests = request->only_tests;
-		memcpy(h->path, path, strlen(path) + 1);
-		lock->holds = h;
-		rc = take(h, fd, request->service.kind == SERVICE_JOB, obstacle);
-		lock->stamp += h->stamp;
+		h->next = d->lock->holds;
+		d->lock->holds = h;
+		d->lock->stamp += h->stamp;
+		if (!lock_file_serves(h))
+			d->closed = directory;
+		else if (!d->served)
+			d->served = directory;
+		return rc;
 	}
-	close(fd);
-	return rc;
+	if (!hidden_file_is_out_of_reach(rc))
+		return rc;
+	if (rc != -ENOENT && hidden_file_exists(tree_hidden_path(&d->tree, directory, SHARED_LOCK_FILE, path)))
+		d->closed = directory;
+	return 0;
 }
 
-static bool was_taken_by_other(const struct range_hold *h)
-{
-	int fd = h->is_recorded ? open_lock_file(h->path, &h->range.mount, O_RDONLY) : -1;
-	struct holder_records found;
+/* ---- a new shared lock file ---- */
 
-	if (fd < 0)
+/* Returns -EAGAIN if the directory now has a file that this holder can use, 0 if it cannot have one, or -errno. */
+static int create_in(struct descent *d, size_t directory)
+{
+	struct writers writers = tree_writers_of_lock_file(&d->tree, directory, d->writers);
+	char path[HIDDEN_PATH_BYTES];
+	struct stat st = { 0 };
+
+	if (access(tree_directory(&d->tree, directory, path), W_OK) < 0)
+		return hidden_file_is_out_of_reach(-errno) ? 0 : -errno;
+	tree_hidden_path(&d->tree, directory, SHARED_LOCK_FILE, path);
+	int rc = lstat(path, &st) == 0 ? -EEXIST : hidden_file_publish(path, "", writers);
+
+	if (rc == -EEXIST && tree_is_intruder(&d->tree, directory, &st))
+		return 0;
+	if (rc == 0 || (rc == -EEXIST && hidden_file_can_open(path, d->request->is_shared ? O_RDONLY : O_RDWR)))
+		return -EAGAIN;
+	if (rc == -EEXIST)
+		d->closed = directory;
+	else if (hidden_file_has_no_room(rc))
+		d->had_no_room = true;
+	else if (!hidden_file_is_out_of_reach(rc))
+		return rc;
+	return 0;
+}
+
+/* A locked directory gets a file inside only as a last resort, and only if others can write there. */
+static int create_highest(struct descent *d)
+{
+	const struct tree *t = &d->tree;
+	size_t end = d->served ? MIN(d->served, t->end) : t->end;
+	int rc = 0;
+
+	for (size_t at = t->top; t->top && at < end && rc == 0; at = tree_next(t, at))
+		rc = create_in(d, at);
+	if (rc || d->served || d->end == t->end || tree_is_private(t))
+		return rc;
+	return writers_include_others(writers_of(t->path, &d->of_file, t->mount.kind)) ? create_in(d, t->end) : 0;
+}
+
+/* A file in a checkout may be deleted with it, so colleagues prefer one at the top. A lone user does not, because that
+ * would slow down all of that user's other locks. */
+static bool wants_new_file(const struct descent *d)
+{
+	if (!d->served)
+		return true;
+	return d->tree.top && d->served > d->tree.top && is_shared_path(d);
+}
+
+/* ---- holders who cannot be excluded ---- */
+
+static int refuse(const struct descent *d, const char *problem, const char *command, size_t directory)
+{
+	char path[HIDDEN_PATH_BYTES];
+
+	print_into(d->obstacle->why, HIDDEN_WHY_BYTES, "%s", problem);
+	tree_hidden_path(&d->tree, directory, SHARED_LOCK_FILE, path);
+	return hidden_file_advise(d->obstacle->why, command, path);
+}
+
+/* Returns the directory with the pool file of a user who can change the file and takes no byte-range locks, or 0.
+ * Root owns the directories of groups, but does take them there. */
+static size_t find_unaware_owner(const struct descent *d)
+{
+	const struct stat *last = &d->tree.of_last;
+	bool can_write = last->st_mode & S_IWUSR || d->of_file.st_mode & S_IWUSR;
+	bool is_for_group = last->st_uid == 0 && last->st_mode & (S_IWGRP | S_IWOTH);
+
+	return can_write && !is_for_group ? pool_file_find_owners(&d->tree) : 0;
+}
+
+/* The holders outside may use a shared lock file above the mount point, and take one here only after it exists. */
+static bool may_hide_lock_file(const struct tree *t)
+{
+	if (!t->mount.is_part || t->first != t->mount.point_len || t->first == t->end || t->has_own_directory)
 		return false;
-	(void)read_records(h, fd, &found);
-	close(fd);
-	return is_of_other_service(h, &found.record) && found.record.flags & RECORD_EXCLUSIVE;
+	return t->of_first.st_uid != 0 && !tree_is_public(&t->of_first);
+}
+
+/* Checks a path without any shared lock file, before this holder creates one. Holders who are inside now would not
+ * notice that file. */
+static int check_unseen_holders(const struct descent *d)
+{
+	const struct tree *t = &d->tree;
+	const char *for_readers = d->request->is_shared ? FOR_READERS : ";";
+	char problem[HIDDEN_WHY_BYTES];
+	size_t directory = find_unaware_owner(d);
+
+	if (directory) {
+		unsigned owner = t->of_last.st_uid;
+		bool can_create = t->top == directory;
+
+		print_into(problem, sizeof(problem),
+			   "the jobs of user %u exclude no other user here yet%s " WHEN_IDLE ", %s", owner, for_readers,
+			   can_create ? "run once" : "ask that user to run once");
+		return refuse(d, problem, "touch", directory);
+	}
+	if (may_hide_lock_file(t)) {
+		print_into(problem, sizeof(problem),
+			   "this container sees only a part of the file system, so other jobs do not exclude it "
+			   "yet%s " WHEN_IDLE ", %s",
+			   for_readers, t->top == t->first ? "run once" : "ask the directory's owner to run once");
+		return refuse(d, problem, "touch", t->first);
+	}
+	return 0;
+}
+
+static int refuse_closed_file(const struct descent *d, bool must_write)
+{
+	char path[HIDDEN_PATH_BYTES], problem[HIDDEN_WHY_BYTES];
+	struct stat st;
+
+	if (lstat(tree_hidden_path(&d->tree, d->closed, SHARED_LOCK_FILE, path), &st) < 0)
+		return -EAGAIN;
+	if (!S_ISREG(st.st_mode))
+		return refuse(d, "the shared lock file is not a regular file; " WHEN_IDLE ", run", "rm -d", d->closed);
+	if (must_write &&
+	    hidden_file_can_open(path, O_RDWR)) /* It needs a holder file, which it cannot create there. */
+		return refuse(d,
+			      "this user cannot create a holder file beside the shared lock file; " WHEN_IDLE
+			      ", ask the owner of that directory to run",
+			      "rm", d->closed);
+	print_into(
+		problem, sizeof(problem),
+		"this user cannot %s the shared lock file; ask its owner, user %u, to lock this file once, or to run",
+		must_write ? "write" : "read", (unsigned)st.st_uid);
+	return refuse(d, problem, must_write ? "chmod a+rw" : "chmod a+r", d->closed);
+}
+
+/* Decides about a holder whom no shared lock file serves. One who cannot change the file needs only read locks. What
+ * a stranger has left in a public directory counts only if others can write the file. */
+static int check_unserved(const struct descent *d)
+{
+	bool can_change = d->of_file.st_mode ? access(d->request->path, W_OK) == 0 : d->tree.top != 0;
+	bool must_write = can_change && !d->request->is_shared;
+
+	if (!must_write && d->lock->holds)
+		return 0;
+	if (d->closed && (!tree_is_public_top(&d->tree, d->closed) || (must_write && is_shared_path(d))))
+		return refuse_closed_file(d, must_write);
+	/* A directory may be locked in order to make room. */
+	if (d->had_no_room && must_write && is_shared_path(d) && S_ISREG(d->of_file.st_mode))
+		return -ENOSPC;
+	return 0;
 }
 
 /* ---- a child that is forked while a shared lock file is open would keep the lock for as long as it lives ---- */
@@ -295,41 +266,71 @@ static void watch_forks(void)
 	pthread_atfork(before_fork, in_parent, in_child);
 }
 
-/* ---- all shared lock files above a file ---- */
+/* ---- all steps ---- */
 
-/* The top comes first, so that of two services that create their files at once, one finds the other's. */
+static int descend(struct descent *d)
+{
+	int rc = 0;
+
+	for (size_t at = d->tree.first; at < d->end && rc == 0; at = next_directory(d, at))
+		rc = take_existing(d, at);
+	if (rc || d->request->only_tests || !wants_new_file(d))
+		return rc;
+	if (!d->lock->holds && !d->closed && (rc = check_unseen_holders(d)))
+		return rc;
+	if ((rc = create_highest(d)) || d->served)
+		return rc;
+	return check_unserved(d);
+}
+
+/* Returns -EAGAIN if a shared lock file has appeared. */
 static int take_all(const struct range_request *request, struct range_lock *lock, struct range_obstacle *obstacle)
 {
 	static pthread_once_t once = PTHREAD_ONCE_INIT;
-	struct tree t;
-	bool is_of_job = request->service.kind == SERVICE_JOB;
-	int rc = tree_find(request->path, is_of_job, &t);
+	struct descent d = { .request = request, .lock = lock, .obstacle = obstacle };
+	int rc = begin_descent(&d);
 
 	if (rc)
 		return rc;
 	pthread_once(&once, watch_forks);
 	pthread_rwlock_rdlock(&no_fork);
-	if (t.top)
-		rc = take_in(&t, t.top, request, lock, obstacle);
-	for (size_t at = t.first; at < t.end && rc == 0; at = tree_next(&t, at))
-		if (at != t.top)
-			rc = take_in(&t, at, request, lock, obstacle);
-	if (t.is_shared_directory && rc == 0)
-		rc = take_in(&t, t.end, request, lock, obstacle);
+	rc = descend(&d);
 	pthread_rwlock_unlock(&no_fork);
-	return rc == 0 && is_of_job && !lock->holds ? -ENOLCK : rc;
+	return rc;
 }
 
 static void release_all(struct range_lock *lock, bool is_valid)
 {
-	for (struct range_hold *h; (h = lock->holds); free(h)) {
+	while (lock->holds) {
+		struct range_hold *h = lock->holds;
+
 		lock->holds = h->next;
-		if (h->process != getpid())
-			continue;
-		if (h->has_holder_file && is_valid)
-			remove_holder_file(h);
-		byte_range_unlock(&h->range);
+		lock_file_release(h, is_valid);
 	}
+}
+
+static __attribute__((noinline)) void refresh_directories(const char *path)
+{
+	char copy[PATH_MAX];
+
+	snprintf(copy, sizeof(copy), "%s", path);
+	path_refresh(copy);
+}
+
+static int take_when_settled(const struct range_request *request, struct range_lock *lock,
+			     struct range_obstacle *obstacle)
+{
+	for (int pass = 0; pass < PASSES_MAX; pass++) {
+		*lock = (struct range_lock){ 0 };
+		int rc = take_all(request, lock, obstacle);
+
+		if (rc)
+			release_all(lock, true);
+		if (rc != -EAGAIN)
+			return rc;
+		refresh_directories(request->path);
+	}
+	return -EIO;
 }
 
 int range_lock_acquire(const struct range_request *request, struct range_lock *ret, struct range_obstacle *obstacle)
@@ -339,22 +340,56 @@ int range_lock_acquire(const struct range_request *request, struct range_lock *r
 	int rc;
 
 	*obstacle = (struct range_obstacle){ .user = RANGE_LOCK_NO_USER, .why = HELD_ELSEWHERE };
-	do {
-		lock = (struct range_lock){ 0 };
-		if ((rc = take_all(request, &lock, obstacle)))
-			release_all(&lock, true);
-	} while (hidden_file_retry(&rc, &tries));
-	if (rc == -ENOSPC || rc == -EDQUOT)
-		return refuse(obstacle, NO_SPACE, NULL);
+	do
+		rc = take_when_settled(request, &lock, obstacle);
+	while (hidden_file_retry(&rc, &tries));
+	if (hidden_file_has_no_room(rc)) {
+		print_into(obstacle->why, sizeof(obstacle->why), NO_ROOM);
+		return -EHOSTDOWN;
+	}
+	if (rc == -EBUSY && request->turn)
+		turn_count_refusal(request->turn);
 	if (rc == 0)
 		*ret = lock;
+	return rc;
+}
+
+static int replace(const struct range_request *request, struct range_lock *lock, bool is_valid,
+		   struct range_obstacle *obstacle)
+{
+	struct range_lock renewed;
+	int rc = range_lock_acquire(request, &renewed, obstacle);
+
+	if (rc == 0) {
+		release_all(lock, is_valid);
+		*lock = renewed;
+	}
+	return rc;
+}
+
+static bool excludes_readers(const struct range_lock *lock)
+{
+	for (const struct range_hold *h = lock->holds; h; h = h->next)
+		if (h->range.excludes_readers)
+			return true;
+	return false;
+}
+
+/* A writer that becomes a reader finds its own old lock in the way, and can let other readers in only after that. */
+int range_lock_renew(const struct range_request *request, struct range_lock *lock, bool is_valid,
+		     struct range_obstacle *obstacle)
+{
+	int rc = replace(request, lock, is_valid, obstacle);
+
+	if (rc == 0 && excludes_readers(lock))
+		(void)replace(request, lock, is_valid, obstacle);
 	return rc;
 }
 
 bool range_lock_is_held(const struct range_lock *lock)
 {
 	for (const struct range_hold *h = lock->holds; h; h = h->next)
-		if (h->process == getpid() && was_taken_by_other(h))
+		if (lock_file_was_taken_by_other(h))
 			return false;
 	return true;
 }

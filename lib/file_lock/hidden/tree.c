@@ -3,103 +3,161 @@
 #include "lib/file_lock/hidden/tree.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/xattr.h>
 #include <unistd.h>
+
+#include "lib/file_lock/hidden/acl.h"
 
 size_t tree_next(const struct tree *t, size_t directory)
 {
 	return directory + 1 + strcspn(t->path + directory + 1, "/");
 }
 
-char *tree_path(const struct tree *t, size_t directory, const char *name, char ret[HIDDEN_PATH_BYTES])
-{
-	snprintf(ret, HIDDEN_PATH_BYTES, "%.*s/%s", (int)directory, t->path, name);
-	return ret;
-}
-
-/* A group with the user's own number is taken to be private. With an ACL, the group's bits are its mask. */
-static bool others_can_write(const char *directory, const struct stat *st)
-{
-	if (st->st_uid != geteuid() || st->st_mode & S_IWOTH)
-		return true;
-	return st->st_mode & S_IWGRP && (st->st_gid != getegid() || st->st_gid != st->st_uid ||
-					 getxattr(directory, "system.posix_acl_access", NULL, 0) > 0);
-}
-
-static bool is_public(const struct stat *st)
+bool tree_is_public(const struct stat *st)
 {
 	return st->st_mode & S_ISVTX && st->st_mode & S_IWOTH;
 }
 
-static bool seals(const struct stat *st)
+bool tree_is_public_top(const struct tree *t, size_t directory)
 {
-	return st->st_uid == geteuid() && !(st->st_mode & (S_IXGRP | S_IXOTH));
+	return directory == t->top && tree_is_public(&t->of_top);
 }
 
-/* Returns 1 if the path is a directory that this user and another one can write, or could on another mount. Otherwise
- * it returns 0 or -errno. With the slash at its end, the path of a regular file fails without asking a data server. */
-static int examine_file(const char *path, struct stat *ret)
+bool tree_is_private(const struct tree *t)
 {
-	char directory[HIDDEN_PATH_BYTES];
+	return t->seal && t->seal_owner == geteuid();
+}
 
-	snprintf(directory, sizeof(directory), "%s/", path);
-	if (stat(directory, ret) == 0) {
-		if (!path[1] || is_public(ret) || seals(ret) || !others_can_write(directory, ret))
-			return 0;
-		if (access(directory, W_OK) == 0 || errno == EROFS)
-			return 1;
+char *tree_directory(const struct tree *t, size_t directory, char ret[HIDDEN_PATH_BYTES])
+{
+	snprintf(ret, HIDDEN_PATH_BYTES, "%.*s/", (int)directory, t->path);
+	return ret;
+}
+
+char *tree_hidden_path(const struct tree *t, size_t directory, const char *name, char ret[HIDDEN_PATH_BYTES])
+{
+	if (directory < t->seal)
+		snprintf(ret, HIDDEN_PATH_BYTES, "%.*s/%s.%u", (int)directory, t->path, name, (unsigned)t->seal_owner);
+	else
+		snprintf(ret, HIDDEN_PATH_BYTES, "%.*s/%s", (int)directory, t->path, name);
+	return ret;
+}
+
+bool tree_is_intruder(const struct tree *t, size_t directory, const struct stat *st)
+{
+	return directory < t->seal && st->st_uid != t->seal_owner && st->st_uid != 0;
+}
+
+/* Whoever can read a file can lock it, so a private path's file is secret wherever others could reach it. */
+struct writers tree_writers_of_lock_file(const struct tree *t, size_t directory, struct writers writers)
+{
+	if (tree_is_private(t))
+		return (struct writers){ .kind = directory < t->seal ? WRITERS_SECRET : WRITERS_USER };
+	if (tree_is_public_top(t, directory))
+		return (struct writers){ .kind = WRITERS_ALL };
+	return writers;
+}
+
+/* It asks for no size or time, so Lustre needs no data server, and NFS writes nothing back. */
+int tree_examine_file(const char *path, struct stat *ret)
+{
+	struct statx found;
+
+	if (statx(AT_FDCWD, path, 0, STATX_TYPE | STATX_MODE | STATX_UID | STATX_GID, &found) == 0) {
+		*ret = (struct stat){ .st_mode = found.stx_mode, .st_uid = found.stx_uid, .st_gid = found.stx_gid };
+		return 1;
 	}
+	bool is_forbidden = errno == EPERM || errno == ENOSYS; /* as in some containers */
+
+	if (is_forbidden && stat(path, ret) == 0)
+		return 1;
 	return hidden_file_is_out_of_reach(-errno) ? 0 : -errno;
 }
 
-int tree_find(const char *path, bool needs_top, struct tree *ret)
+/* ---- the walk from the mount point down. The directory at hand is t->end ---- */
+
+static bool counts(const struct tree *t, const struct stat *st)
 {
-	struct mount mount = place_find_mount(path);
-	struct tree t = { .path = path, .mount = mount, .first = mount.point_len };
-	char directory[HIDDEN_PATH_BYTES];
-	bool is_sealed = false; /* no other user can pass a directory above */
-	bool is_temporary = false;
-	struct stat st;
+	bool has_file_as_entry = t->path[tree_next(t, t->end)] == '\0';
 
-	for (t.end = t.first; path[t.end]; t.end = tree_next(&t, t.end)) {
-		if (stat(tree_path(&t, t.end, "", directory), &st) < 0) {
-			if (!hidden_file_is_out_of_reach(-errno))
-				return -errno;
-			break;
-		}
-		if (is_public(&st) || !t.end) {
-			t = (struct tree){ .path = path, .mount = mount, .first = tree_next(&t, t.end), .end = t.end };
-			is_temporary = is_public(&st) && mount.kind == MOUNT_LOCAL && !needs_top;
-			continue;
-		}
-		is_sealed |= seals(&st);
-		bool has_colleagues = !is_sealed && others_can_write(directory, &st);
+	if (t->end == 0)
+		return false;
+	return !tree_is_public(st) || t->mount.kind == MOUNT_LOCAL || has_file_as_entry;
+}
 
-		if (t.has_colleagues || (!has_colleagues && (t.top || is_temporary)))
-			continue;
+/* A directory that does not count takes all above it along. */
+static void begin_below(struct tree *t)
+{
+	*t = (struct tree){ .path = t->path,
+			    .mount = t->mount,
+			    .first = tree_next(t, t->end),
+			    .end = t->end,
+			    .writers.kind = WRITERS_USER };
+}
+
+static bool seals(const struct tree *t, const char *directory, const struct stat *st)
+{
+	if (st->st_mode & (S_IXGRP | S_IXOTH))
+		return false;
+	return !(acl_named_rights(directory, st->st_mode, t->mount.kind) & S_IXOTH);
+}
+
+/* Root can write everywhere, and would otherwise make one file for all users of the file system. */
+static bool would_be_better_top(const struct tree *t, struct writers writers)
+{
+	if (!t->top)
+		return true;
+	bool top_is_roots_alone = geteuid() == 0 && !writers_include_others(t->writers) && !tree_is_public(&t->of_top);
+
+	return top_is_roots_alone && writers_include_others(writers) && !tree_is_private(t);
+}
+
+static int add_directory(struct tree *t, const char *directory, const struct stat *st)
+{
+	if (!t->seal && seals(t, directory, st)) {
+		t->seal = t->end;
+		t->seal_owner = st->st_uid;
+	}
+	struct writers writers = writers_of(directory, st, t->mount.kind);
+
+	if (would_be_better_top(t, writers)) {
 		if (access(directory, W_OK) == 0) {
-			t.top = t.end;
-			t.of_top = st;
-			t.has_colleagues = has_colleagues;
+			t->top = t->end;
+			t->of_top = *st;
 		} else if (!hidden_file_is_out_of_reach(-errno)) {
 			return -errno;
 		}
 	}
-	int rc = is_sealed || path[t.end] ? 0 : examine_file(path, &t.of_file);
-
-	if (rc < 0)
-		return rc;
-	t.is_shared_directory = rc;
-	t.meets_inside = rc && !t.has_colleagues && access(path, W_OK) == 0;
-	*ret = t;
+	if (t->top && !tree_is_public(st))
+		t->writers = writers_join(t->writers, writers);
+	if (t->end == t->first)
+		t->of_first = *st;
+	t->of_last = *st;
+	t->has_own_directory |= st->st_uid == geteuid();
 	return 0;
 }
 
-bool tree_may_be_shared_directory(const char *path)
+int tree_find(const char *path, struct tree *ret)
 {
-	struct tree t = { 0 };
+	struct mount mount = place_find_mount(path);
+	struct tree t = { .path = path, .mount = mount, .first = mount.point_len, .writers.kind = WRITERS_USER };
+	char directory[HIDDEN_PATH_BYTES];
+	struct stat st;
+	int rc = 0;
 
-	return examine_file(path, &t.of_file) && (tree_find(path, false, &t) || t.is_shared_directory);
+	for (t.end = t.first; path[t.end] && rc == 0; t.end = tree_next(&t, t.end)) {
+		if (stat(tree_directory(&t, t.end, directory), &st) < 0) {
+			rc = hidden_file_is_out_of_reach(-errno) ? 0 : -errno;
+			break;
+		}
+		if (counts(&t, &st))
+			rc = add_directory(&t, directory, &st);
+		else
+			begin_below(&t);
+	}
+	if (rc == 0)
+		*ret = t;
+	return rc;
 }

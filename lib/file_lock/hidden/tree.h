@@ -1,46 +1,66 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * tree: the directories above a file in which hidden files can lie, and the top among them, where new ones are created.
+ * tree: the directories above a file in which hidden files can lie, and what their permissions say about other users.
+ * ../README.md has the rules.
  *
- * They begin at the mount point. The root directory does not count, nor does a public sticky directory or anything
- * above it, because strangers can write there.
+ * The directories begin at the mount point, but the root directory does not count. On a shared file system, a public
+ * directory such as /scratch counts only for its own entries, so that not all users of a cluster depend on one file.
  *
- * The top is the highest directory that this user and another one can write, or else the highest that this user can.
- * Below a public directory of a local disk, such as /tmp, only the first kind counts: temporary directories stay empty.
- *
- * The file may itself be a directory that another user can write. If the top has no colleagues, they can meet only
- * inside it. It never replaces the top, because a holder may create or rename it.
- *
- * Used by: pool_file.c, range_lock.c, and the acquire of a file's lock.
+ * Used by: pool_file.c, range_lock.c and lock_file.c.
  */
 #ifndef PAXSHM_LIB_FILE_LOCK_HIDDEN_TREE_H
 #define PAXSHM_LIB_FILE_LOCK_HIDDEN_TREE_H
 
-#include "lib/file_lock/hidden/hidden_file.h"
 #include "lib/file/place.h"
+#include "lib/file_lock/hidden/hidden_file.h"
+#include "lib/file_lock/hidden/writers.h"
+
+#define SHARED_LOCK_FILE ".paxshm-locks"
+#define POOL_FILE ".paxshm-pool"
 
 /* A directory is given by the length of its path, which begins the file's. */
 struct tree {
 	const char *path;
 	struct mount mount;
 	size_t first, end; /* the directories are: for (at = first; at < end; at = tree_next(tree, at)) */
-	size_t top;        /* 0: this user can write none */
+
+	size_t top; /* the highest that this user can write, but root prefers one that others can; 0: none */
 	struct stat of_top;
-	bool has_colleagues;      /* another user can write the top */
-	bool is_shared_directory; /* the file is one, and `end` stands for it */
-	bool meets_inside;        /* it needs a shared lock file of its own, which this user can create */
-	struct stat of_file;
+	struct stat of_first, of_last; /* zeros if there are no directories */
+
+	size_t seal; /* the highest that only its owner can enter; 0: none */
+	uid_t seal_owner;
+
+	struct writers writers; /* of the top and the directories below it, except public ones */
+	bool has_own_directory;
 };
 
-/* `path` is resolved. With `needs_top`, both kinds count below /tmp too. Returns 0, or an error that hides a
- * directory. */
-int tree_find(const char *path, bool needs_top, struct tree *ret);
+/* `path` is resolved. Returns 0, or an error that hides a directory. */
+int tree_find(const char *path, struct tree *ret);
 size_t tree_next(const struct tree *t, size_t directory);
 
-/* Returns is_shared_directory, or true after an error. For most paths, it makes only one system call. */
-bool tree_may_be_shared_directory(const char *path);
+/* Returns whether all can create files in a directory, but none can remove those of others, as in /tmp. */
+bool tree_is_public(const struct stat *st);
+bool tree_is_public_top(const struct tree *t, size_t directory);
 
-/* Returns `ret`, with the path of `name` in the directory. */
-char *tree_path(const struct tree *t, size_t directory, const char *name, char ret[HIDDEN_PATH_BYTES]);
+/* Returns whether no other user can reach the file. */
+bool tree_is_private(const struct tree *t);
+
+/* Returns `ret`, with the path of a directory. */
+char *tree_directory(const struct tree *t, size_t directory, char ret[HIDDEN_PATH_BYTES]);
+
+/* Returns `ret`, with the path of a hidden file. Above the seal, its name ends in the number of the seal's owner, so
+ * that private paths have nothing in common with other paths. */
+char *tree_hidden_path(const struct tree *t, size_t directory, const char *name, char ret[HIDDEN_PATH_BYTES]);
+
+/* Returns whether a hidden file above the seal is a stranger's, who could otherwise stall a private path. */
+bool tree_is_intruder(const struct tree *t, size_t directory, const struct stat *st);
+
+/* Returns whom the shared lock file of a directory must admit, if `writers` can write the path. */
+struct writers tree_writers_of_lock_file(const struct tree *t, size_t directory, struct writers writers);
+
+/* Describes the locked file itself, with only its type, mode, owner and group. Returns 1, 0 if the file is absent or
+ * out of reach, or -errno. */
+int tree_examine_file(const char *path, struct stat *ret);
 
 #endif

@@ -22,6 +22,23 @@ Test(place, all_paths_of_a_file_have_one_place)
 	cr_expect_eq(place_find_mount("/database/f").point_len, 0);
 }
 
+static const char *after_access;
+
+int access(const char *path, int mode)
+{
+	if (after_access)
+		snprintf(mounts, sizeof(mounts), "%s", after_access);
+	return faccessat(AT_FDCWD, path, mode, 0);
+}
+
+Test(place, a_mount_that_has_expired_is_mounted_again)
+{
+	set_mounts("1 0 0:4 / /projects rw - autofs auto.projects rw\n");
+	after_access =
+		"1 0 0:4 / /projects rw - autofs auto.projects rw\n2 1 0:5 / /projects/lab rw - nfs4 s:/lab rw\n";
+	cr_expect_eq(place_find_mount("/projects/lab/table").kind, MOUNT_NFS4);
+}
+
 Test(place, file_systems_with_one_source_differ)
 {
 	set_mounts("1 0 0:1 / /a rw - beegfs beegfs_nodev rw,cfgFile=/etc/a.conf\n"

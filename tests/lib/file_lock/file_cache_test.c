@@ -46,6 +46,16 @@ int pool_file_decide(const char *path, const struct lock_service *service, char 
 	return (void)path, (void)service, RANGE_NEEDLESS;
 }
 
+bool pool_file_misses(const char *)
+{
+	return false;
+}
+
+size_t pool_file_find_owners(const struct tree *)
+{
+	return 0;
+}
+
 /* The following functions replace those of lib/file/file_system.c, and record their calls. */
 enum { OTHER = 0, NFS_4 = FS_KEEPS_PAGES, NFS_3 = FS_KEEPS_PAGES | FS_COMPARES_TIMES };
 static unsigned properties;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Host beta plays another path of a file by holding its second key, and this process plays another lock service. */
 #define _GNU_SOURCE
+#include <dlfcn.h>
 #include <criterion/criterion.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -23,6 +24,18 @@ static const struct paxshm_acquire try = { .size = sizeof(try), .flags = PAXSHM_
 static const struct paxshm_acquire try_shared = { .size = sizeof(try), .mode = PAXSHM_PR, .flags = PAXSHM_NOWAIT };
 static const struct paxshm_acquire later = { .size = sizeof(later), .flags = PAXSHM_ASYNC };
 
+/* The directory appears as a mount point, so that its hidden files lie inside it, and not in /tmp. */
+FILE *fopen(const char *name, const char *mode)
+{
+	FILE *(*real)(const char *, const char *) = dlsym(RTLD_NEXT, "fopen");
+	static thread_local char mounts[128];
+
+	if (!strstr(name, "/mountinfo"))
+		return real(name, mode);
+	return fmemopen(mounts, (size_t)snprintf(mounts, sizeof(mounts), "1 0 0:9 / %s rw - tmpfs t rw\n", directory),
+			"r");
+}
+
 static void start(void)
 {
 	testbed_start();
@@ -38,7 +51,7 @@ static void start(void)
 	}
 }
 
-/* A job without a home takes byte-range locks even below /tmp. */
+/* A job without a home takes byte-range locks even in a private directory. */
 static void start_without_home(void)
 {
 	start();
@@ -50,6 +63,7 @@ static void stop(void)
 	testbed_close(ours);
 	testbed_stop();
 	unlink(SHARED_LOCK_FILE);
+	unlink(POOL_FILE);
 	unlink("a");
 	unlink("b");
 	unlink("c");
@@ -266,9 +280,9 @@ Test(file_exclusion, one_call_takes_two_hard_links_and_either_one_excludes_a_thi
 
 static int colleague_locks(bool is_shared)
 {
-	struct range_request request = {
-		.path = file->key, .service = { SERVICE_JOB, 7, 0, "" }, .need = RANGE_ON_TOP, .is_shared = is_shared
-	};
+	struct range_request request = { .path = file->key,
+					 .service = { SERVICE_JOB, 7, 0, "" },
+					 .is_shared = is_shared };
 
 	return range_lock_acquire(&request, &file->colleague, &(struct range_obstacle){ 0 });
 }

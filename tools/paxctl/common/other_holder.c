@@ -35,9 +35,7 @@ const char *other_holder_key(paxshm_session *s, const char *key, char room[PLACE
 bool other_holder_find(paxshm_session *s, const char *key, char ret[HIDDEN_WHY_BYTES])
 {
 	char path[PATH_MAX];
-	struct range_request request = {
-		.path = path, .need = RANGE_ON_EXISTING, .is_shared = true, .only_tests = true
-	};
+	struct range_request request = { .path = path, .only_tests = true };
 	struct range_lock nothing = { 0 };
 	struct range_obstacle obstacle;
 	struct paxshm_status status = PAXSHM_INIT(status);

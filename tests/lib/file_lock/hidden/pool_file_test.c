@@ -48,7 +48,8 @@ Test(pool_file, a_lone_pool_only_names_itself)
 	cr_expect_eq(decide(&first), RANGE_NEEDLESS);
 	cr_expect_eq(decide(&first), RANGE_NEEDLESS);
 	cr_expect(hidden_files_are("./.paxshm-pool"));
-	cr_expect(shell("printf 'paxshm-pool 1 %016x %016x %x\\n/first\\n' 1 11 $(stat -c %i .) | cmp - .paxshm-pool"));
+	cr_expect(shell("printf 'paxshm-pool 1 %016x %016x %x\\n/first\\n' 1 11 $(stat -c %i .) >expected"));
+	cr_expect(shell("sed -E '1s/( [0-9a-f]{16}){3}$//' .paxshm-pool | cmp - expected"));
 	cr_expect(shell("[ \"$(stat -c '%F %a' .paxshm-pool)\" = 'regular file 644' ]"));
 }
 
@@ -73,10 +74,10 @@ Test(pool_file, a_second_service_is_refused_until_it_is_removed)
 	cr_expect_eq(decide(&job), -EHOSTDOWN);
 	cr_assert_eq(decide(&second), -EHOSTDOWN);
 	cr_expect(strstr(why, "/first"));
-	cr_expect_eq(decide(&first), RANGE_ON_EXISTING);
+	cr_expect_eq(decide(&first), RANGE_NEEDED);
 	cr_assert(shell(strrchr(why, ':') + 2));
-	cr_expect_eq(decide(&second), RANGE_ON_EXISTING);
-	cr_expect_eq(decide(&first), RANGE_ON_EXISTING);
+	cr_expect_eq(decide(&second), RANGE_NEEDED);
+	cr_expect_eq(decide(&first), RANGE_NEEDED);
 	cr_expect(hidden_files_are("./.paxshm-locks"));
 }
 
@@ -100,7 +101,7 @@ Test(pool_file, a_pool_that_loses_the_race_is_refused)
 Test(pool_file, a_shared_lock_file_that_appears_meanwhile_is_seen)
 {
 	before_link = "touch a/.paxshm-locks";
-	cr_expect_eq(decide(&first), RANGE_ON_EXISTING);
+	cr_expect_eq(decide(&first), RANGE_NEEDED);
 }
 
 Test(pool_file, the_refusal_is_safe_to_print_and_to_run)
@@ -119,7 +120,7 @@ Test(pool_file, the_refusal_is_safe_to_print_and_to_run)
 		cr_expect_null(strpbrk(why, "\033\n"));
 		setenv("COMMAND", strrchr(why, ':') + 2, 1);
 		cr_expect(shell("bash -c \"$COMMAND\""));
-		cr_expect_eq(pool_file_decide(path, &second, why), RANGE_ON_EXISTING);
+		cr_expect_eq(pool_file_decide(path, &second, why), RANGE_NEEDED);
 	}
 }
 
@@ -134,10 +135,10 @@ Test(pool_file, only_an_idle_or_deleted_pool_gives_way)
 	during_pause = "cd pool/data.1/owner && mv 0.6.0.0 0.8.0.0";
 	cr_expect_eq(decide(&second), -EHOSTDOWN);
 	during_pause = "true";
-	cr_expect_eq(decide(&second), RANGE_ON_EXISTING);
+	cr_expect_eq(decide(&second), RANGE_NEEDED);
 	cr_assert(shell("rm -r pool .paxshm-locks"));
 	cr_expect_eq(decide(&pool), RANGE_NEEDLESS);
-	cr_expect_eq(decide(&second), RANGE_ON_EXISTING);
+	cr_expect_eq(decide(&second), RANGE_NEEDED);
 }
 
 Test(pool_file, a_pool_that_is_made_anew_replaces_its_name)
@@ -162,7 +163,7 @@ Test(pool_file, a_strange_file_in_its_place_means_byte_range_locks)
 
 	for (size_t i = 0; i < ARRAY_LEN(makers); i++) {
 		cr_assert(shell("rm -rf .paxshm-*") && shell(makers[i]));
-		cr_expect_eq(decide(&first), RANGE_ON_EXISTING, "%s", makers[i]);
+		cr_expect_eq(decide(&first), RANGE_NEEDED, "%s", makers[i]);
 		cr_expect(shell("[ ! -e victim ] && [ -f .paxshm-locks ]"));
 	}
 }
@@ -176,27 +177,72 @@ Test(pool_file, a_shared_lock_file_that_cannot_be_locked_does_not_count)
 Test(pool_file, a_directory_that_others_can_write_needs_byte_range_locks_unless_it_is_sealed)
 {
 	cr_assert(shell("chmod 777 a/b"));
-	cr_expect_eq(decide(&first), RANGE_ON_TOP);
-	cr_assert(shell("chmod 700 a"));
+	cr_expect_eq(decide(&first), RANGE_NEEDED);
+	cr_assert(shell("touch .paxshm-locks && chmod 700 a"));
 	cr_expect_eq(decide(&first), RANGE_NEEDLESS);
+	cr_expect(shell("[ -f .paxshm-pool.$(id -u) ] && [ -z \"$(ls -A a/b)\" ]"));
 }
 
 Test(pool_file, nothing_lies_in_a_public_directory_or_in_a_temporary_one)
 {
-	cr_assert(shell("chmod 1777 a"));
+	cr_assert(shell("chmod 1777 ."));
 	cr_expect_eq(decide(&first), RANGE_UNMARKED);
 	cr_expect(hidden_files_are(""));
 	mount_as("nfs4 s:/ rw");
 	cr_expect_eq(decide(&first), RANGE_NEEDLESS);
-	cr_expect(hidden_files_are("./a/b/.paxshm-pool"));
+	cr_expect(hidden_files_are("./a/.paxshm-pool"));
 }
 
-Test(pool_file, a_job_without_a_home_needs_byte_range_locks_even_in_a_temporary_directory)
+Test(pool_file, a_job_without_a_home_needs_byte_range_locks)
 {
-	cr_assert(shell("chmod 1777 a"));
-	cr_expect_eq(decide(&job), RANGE_ON_TOP);
-	cr_expect(hidden_files_are("./a/b/.paxshm-locks"));
-	cr_expect_eq(decide(&first), RANGE_ON_EXISTING);
+	cr_expect_eq(decide(&job), RANGE_NEEDED);
 	mount_as("gpfs g rw");
 	cr_expect_eq(decide(&job), -ENOLCK);
+}
+
+Test(pool_file, a_file_that_others_can_write_or_create_needs_byte_range_locks_unless_it_is_sealed)
+{
+	cr_assert(shell("touch a/b/f && chmod 644 a/b/f"));
+	cr_expect_not(pool_file_misses(below_top("a/b/f")));
+	cr_expect_not(pool_file_misses(below_top("a/b/new")));
+	cr_assert(shell("chmod 666 a/b/f && chmod 1777 a/b"));
+	cr_expect(pool_file_misses(below_top("a/b/f")));
+	cr_expect(pool_file_misses(below_top("a/b/new")));
+	cr_assert(shell("chmod 700 a"));
+	cr_expect_not(pool_file_misses(below_top("a/b/f")));
+	cr_expect_not(pool_file_misses(below_top("a/b/new")));
+}
+
+/* 0.15.0 wrote this. */
+Test(pool_file, a_file_without_a_view_names_its_pool_and_gets_one)
+{
+	cr_assert(shell("printf 'paxshm-pool 1 %016x %016x %x\\n/first\\n' 1 11 $(stat -c %i .) >.paxshm-pool"));
+	cr_expect_eq(decide(&second), -EHOSTDOWN);
+	cr_assert(shell("rm .paxshm-locks"));
+	cr_expect_eq(decide(&first), RANGE_NEEDLESS);
+	cr_expect(shell("[ $(head -n 1 .paxshm-pool | wc -w) = 8 ]"));
+}
+
+/* A rename stands in for a second mount point. */
+static int decide_at(const char *point, const char *source)
+{
+	char table[sizeof(mounts)], path[PATH_MAX];
+
+	setenv("POINT", point, 1);
+	cr_assert(shell("[ -d $POINT ] || mv ? $POINT"));
+	snprintf(table, sizeof(table), "1 0 0:9 / %s rw - nfs4 %s rw\n", below_top(point), source);
+	set_mounts(table);
+	snprintf(path, sizeof(path), "%s/b/f", below_top(point));
+	return pool_file_decide(path, &first, why);
+}
+
+Test(pool_file, a_pool_counts_as_two_only_if_both_the_path_and_the_server_differ)
+{
+	cr_expect_eq(decide_at("a", "ethernet:/"), RANGE_NEEDLESS);
+	cr_expect_eq(decide_at("a", "infiniband:/"), RANGE_NEEDLESS);
+	cr_expect_eq(decide_at("z", "ethernet:/"), RANGE_NEEDLESS);
+	cr_assert_eq(decide_at("z", "infiniband:/"), -EHOSTDOWN);
+	cr_assert(shell(strrchr(why, ':') + 2));
+	cr_expect_eq(decide_at("z", "infiniband:/"), RANGE_NEEDED);
+	cr_expect_eq(decide_at("a", "ethernet:/"), RANGE_NEEDED);
 }

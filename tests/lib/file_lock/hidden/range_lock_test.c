@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Tests of range_lock.c, and through it of byte_range.c and holder_record.c. tests/nfs uses real NFS. */
+/* Tests of range_lock.c, and through it of lock_file.c, byte_range.c, turn.c and holder_record.c.
+ * tests/jobs/users_test.sh has several users, and tests/nfs uses real NFS. */
 #define _GNU_SOURCE
 #include "lib/file_lock/hidden/range_lock.h"
 
@@ -81,7 +82,6 @@ static int acquire_file(const char *name, unsigned slot, uint64_t id, bool is_sh
 {
 	struct range_request request = { .path = below_top(name),
 					 .service = { id == JOB ? SERVICE_JOB : SERVICE_POOL, id, 0, "" },
-					 .need = RANGE_ON_TOP,
 					 .is_shared = is_shared };
 
 	return range_lock_acquire(&request, &locks[slot], &obstacle);
@@ -136,8 +136,8 @@ Test(range_lock, other_files_and_holders_of_one_service_do_not_conflict)
 
 Test(range_lock, all_permits_of_a_service_are_held_at_once_and_each_excludes_other_services)
 {
-	struct range_request request = { below_top("a/b/f"), { SERVICE_POOL, 1, 0, "" }, RANGE_ON_TOP, .permits = 9 };
-	struct range_request test = { request.path, request.service, RANGE_ON_TOP, READ, .only_tests = true };
+	struct range_request request = { below_top("a/b/f"), { SERVICE_POOL, 1, 0, "" }, .permits = 9 };
+	struct range_request test = { request.path, request.service, .only_tests = true };
 	struct range_lock permits[9];
 
 	for (request.permit = 0; request.permit < request.permits; request.permit++)
@@ -155,12 +155,11 @@ Test(range_lock, the_ranges_and_the_contents_never_change)
 	const char *below = below_top("a/b/f") + strlen(top);
 	uint64_t file = hash_bytes(0, below, strlen(below)), service = hash_mix(1 ^ hash_mix(9)), words[512] = { 0 };
 	off_t own = (off_t)(file >> 40 << 39 | service >> 28 << 2), lap = (off_t)1 << 38;
+	off_t block = own - own % 4096;
 
 	cr_assert_eq(acquire(0, 1, WRITE), 0);
-	cr_expect_eq(n_calls, 3);
-	cr_expect(calls[0].l_type == F_RDLCK && calls[0].l_start == own + 4 && calls[0].l_len == lap - 4);
-	cr_expect(calls[1].l_type == F_WRLCK && calls[1].l_start == own && calls[1].l_len == 1);
-	cr_expect(calls[2].l_type == F_WRLCK && calls[2].l_start == own + lap && calls[2].l_len == 1);
+	cr_expect_eq(n_calls, 1);
+	cr_expect(calls[0].l_type == F_WRLCK && calls[0].l_start == block + 4096 && calls[0].l_len == lap - 4096);
 	cr_assert_gt(read(open(SHARED_LOCK_FILE, O_RDONLY), words, sizeof(words)), 0);
 	cr_expect_str_eq((char *)words, "paxshm-locks 1\n");
 	const uint64_t *record = &words[4 + file % 127 * 4];
@@ -168,29 +167,94 @@ Test(range_lock, the_ranges_and_the_contents_never_change)
 	cr_expect(record[0] == file && record[1] == service && record[3] == (1ull << 32 | geteuid()));
 }
 
+Test(range_lock, any_number_of_frozen_holders_delay_only_other_services)
+{
+	struct range_lock frozen[12];
+
+	for (size_t i = 0; i < ARRAY_LEN(frozen); i++) {
+		cr_assert_eq(acquire(0, 1, i % 3 == 2), 0, "holder %zu", i);
+		frozen[i] = locks[0];
+	}
+	for (size_t i = 0; i < ARRAY_LEN(frozen); i++) {
+		cr_expect_eq(acquire(1, 2, WRITE), -EBUSY);
+		cr_expect_eq(acquire(1, 2, READ), -EBUSY);
+		range_lock_release(&frozen[i], false);
+	}
+	cr_expect_eq(acquire(1, 2, WRITE), 0);
+}
+
+Test(range_lock, a_writer_that_becomes_a_reader_admits_only_readers)
+{
+	struct range_request reader = { below_top("a/b/f"), { SERVICE_POOL, 1, 0, "" }, .is_shared = true };
+
+	cr_assert_eq(acquire(0, 1, WRITE), 0);
+	cr_assert_eq(range_lock_renew(&reader, &locks[0], true, &obstacle), 0);
+	cr_expect_eq(acquire(1, 2, WRITE), -EBUSY);
+	cr_expect_eq(acquire(1, 2, READ), 0);
+}
+
+Test(range_lock, a_newcomer_yields_to_a_waiter_until_its_mark_expires)
+{
+	struct turn waiter = { 0 }, newcomer = { 0 };
+	struct range_request waits = { below_top("a/b/f"), { SERVICE_POOL, 2, 0, "" }, .turn = &waiter };
+	struct range_request comes = { waits.path, { SERVICE_POOL, 1, 0, "" }, .turn = &newcomer, .may_yield = true };
+
+	cr_assert_eq(acquire(0, 1, WRITE), 0);
+	while (!waiter.process) {
+		cr_assert_eq(range_lock_acquire(&waits, &locks[1], &obstacle), -EBUSY);
+		waiter.phase_ns -= NS_PER_S;
+	}
+	release(0);
+	cr_expect_eq(range_lock_acquire(&comes, &locks[0], &obstacle), -EBUSY);
+	stamp_of_turn(1, WRITE); /* A try does not yield. */
+
+	newcomer.begun_ns -= 3 * NS_PER_S;
+	cr_expect_eq(range_lock_acquire(&comes, &locks[0], &obstacle), 0, "it yields for ever");
+	release(0);
+	turn_end(&newcomer);
+	seconds_ahead += 5;
+	cr_expect_eq(range_lock_acquire(&comes, &locks[0], &obstacle), 0, "it yields to a suspended waiter");
+}
+
+Test(range_lock, on_an_overlay_a_descriptor_keeps_the_lock_but_a_child_does_not_outlast_the_release)
+{
+	mount_as("overlay overlay rw");
+	cr_assert_eq(acquire(0, 1, WRITE), 0);
+	cr_assert(locks[0].holds->range.fd && !locks[0].holds->range.mapping);
+	int copy = dup(locks[0].holds->range.fd);
+
+	cr_expect_eq(acquire(1, 2, WRITE), -EBUSY);
+	release(0);
+	cr_expect_eq(acquire(1, 2, WRITE), 0);
+	close(copy);
+}
+
 Test(range_lock, a_holder_locks_the_shared_lock_files_below_the_top_too)
 {
-	cr_assert(shell("chmod 777 a"));
+	cr_assert(shell("touch a/.paxshm-locks"));
 	cr_assert_eq(acquire(0, 1, WRITE), 0);
-	cr_assert(shell("chmod 755 a"));
+	cr_assert(shell("[ ! -e .paxshm-locks ] && touch .paxshm-locks"));
 	cr_expect_eq(acquire(1, 2, WRITE), -EBUSY);
 	cr_expect_eq(obstacle.user, geteuid());
 }
 
-Test(range_lock, only_those_who_can_write_the_directory_can_open_the_file)
+Test(range_lock, all_can_read_the_file_unless_the_path_is_private)
 {
+	umask(077);
 	stamp_of_turn(1, WRITE);
-	cr_expect(shell("[ $(stat -c %a .paxshm-locks) = 600 ] && rm .paxshm-locks && chmod 775 ."));
+	cr_expect(shell("[ $(stat -c %a .paxshm-locks) = 644 ] && chmod 700 a"));
 	stamp_of_turn(1, WRITE);
-	cr_expect(shell("[ $(stat -c %a .paxshm-locks) = 660 ]"));
+	cr_expect(shell("[ $(stat -c %a .paxshm-locks.$(id -u)) = 600 ]"));
 }
 
 Test(range_lock, the_mode_follows_a_directory_that_is_opened_unless_the_file_is_a_private_one)
 {
 	stamp_of_turn(1, WRITE);
-	cr_assert(shell("chmod 775 ."));
+	cr_assert(shell("chmod 775 a"));
 	stamp_of_turn(1, WRITE);
-	cr_expect(shell("[ $(stat -c %a .paxshm-locks) = 660 ]"));
+	cr_expect(shell("[ $(stat -c %a .paxshm-locks) = 664 ] && chmod 600 .paxshm-locks"));
+	stamp_of_turn(1, WRITE);
+	cr_expect(shell("[ $(stat -c %a .paxshm-locks) = 664 ]"));
 	cr_assert(shell("echo secret >.paxshm-locks && chmod 600 .paxshm-locks"));
 	stamp_of_turn(1, WRITE);
 	cr_expect(shell("[ $(stat -c %a .paxshm-locks) = 600 ] && : >.paxshm-locks && ln .paxshm-locks private"));
@@ -198,7 +262,7 @@ Test(range_lock, the_mode_follows_a_directory_that_is_opened_unless_the_file_is_
 	cr_expect(shell("[ $(stat -c %a private) = 600 ]"));
 }
 
-Test(range_lock, the_writers_of_an_acl_can_open_the_file)
+Test(range_lock, an_acl_opens_the_file_to_all_and_is_not_inherited)
 {
 	struct {
 		struct posix_acl_xattr_header header;
@@ -210,19 +274,29 @@ Test(range_lock, the_writers_of_an_acl_can_open_the_file)
 		    { ACL_MASK, 7, 0 },
 		    { ACL_OTHER, 5, 0 } } };
 
-	if (setxattr(".", "system.posix_acl_access", &acl, sizeof(acl), 0) < 0)
+	if (setxattr(".", "system.posix_acl_access", &acl, sizeof(acl), 0) < 0 ||
+	    setxattr(".", "system.posix_acl_default", &acl, sizeof(acl), 0) < 0)
 		SKIP_AFTER(remove_top, "/tmp has no ACLs");
 	stamp_of_turn(1, WRITE);
-	cr_assert_eq(getxattr(SHARED_LOCK_FILE, "system.posix_acl_access", &acl, sizeof(acl)), sizeof(acl));
-	cr_expect(acl.entries[1].e_perm == 6 && acl.entries[2].e_perm == 0 && acl.entries[4].e_perm == 0);
+	cr_expect_lt(getxattr(SHARED_LOCK_FILE, "system.posix_acl_access", NULL, 0), 0);
+	cr_expect(shell("[ $(stat -c %a .paxshm-locks) = 666 ]"));
 }
 
-Test(range_lock, a_strange_file_is_refused_or_left_unchanged)
+static int acquire_at_top(void)
+{
+	return acquire_file("f", 0, 1, WRITE);
+}
+
+Test(range_lock, a_strange_file_is_passed_or_refused_and_left_unchanged)
 {
 	cr_assert(shell("echo data >victim && ln -s victim .paxshm-locks"));
-	cr_assert_eq(acquire(0, 1, WRITE), -EHOSTDOWN);
+	stamp_of_turn(1, WRITE);
+	cr_expect(shell("rm a/.paxshm-locks"));
+	cr_assert_eq(acquire_at_top(), -EHOSTDOWN);
 	cr_assert(follow_advice() && shell("mkfifo .paxshm-locks"));
-	cr_assert_eq(acquire(0, 1, WRITE), -EHOSTDOWN);
+	cr_assert_eq(acquire_at_top(), -EHOSTDOWN);
+	cr_assert(follow_advice() && shell("mkdir .paxshm-locks"));
+	cr_assert_eq(acquire_at_top(), -EHOSTDOWN);
 	cr_assert(follow_advice() && shell("ln victim .paxshm-locks"));
 	cr_expect_neq(stamp_of_turn(1, WRITE), stamp_of_turn(1, WRITE));
 	cr_expect(shell("echo data | cmp - victim && : >victim"));
@@ -268,11 +342,15 @@ Test(range_lock, passing_errors_are_retried_and_lasting_ones_take_nothing)
 	cr_expect_null(locks[0].holds);
 }
 
-Test(range_lock, a_full_disk_is_explained)
+Test(range_lock, a_full_disk_is_refused_only_beside_a_shared_file)
 {
+	cr_assert(shell("touch a/b/f && chmod 644 a/b/f"));
 	create_error = EDQUOT;
+	cr_expect_eq(acquire(0, 1, WRITE), 0);
+	cr_assert(shell("chmod 777 a/b"));
 	cr_expect_eq(acquire(0, 1, WRITE), -EHOSTDOWN);
 	cr_expect(strstr(obstacle.why, "quota"));
+	cr_expect_eq(acquire_file("a/b", 0, 1, WRITE), 0);
 }
 
 Test(range_lock, a_forked_child_neither_keeps_nor_releases_the_lock)
@@ -321,7 +399,7 @@ Test(range_lock, a_holder_file_stays_for_its_service_or_until_it_is_removed)
 	stamp_of_turn(1, WRITE);
 	cr_assert_eq(acquire(0, 2, WRITE), 0);
 	cr_assert_eq(acquire(1, 1, WRITE), -EBUSY);
-	cr_assert(obstacle.is_holder_file && follow_advice());
+	cr_assert(obstacle.may_last && follow_advice());
 	cr_assert_eq(acquire(1, 1, WRITE), 0);
 	cr_expect_not(release(0));
 	cr_expect_eq(acquire(0, 2, WRITE), -EBUSY);
@@ -372,5 +450,7 @@ Test(range_lock, a_lock_daemon_that_falls_silent_is_given_up, .timeout = 60)
 	n_calls = 0;
 	cr_expect_eq(acquire(0, 1, WRITE), 0);
 	cr_expect_eq(acquire(1, 2, WRITE), -EBUSY);
+	cr_expect_eq(acquire_file("a/b/g", 2, JOB, WRITE), -EBUSY, "a job has no holder files, and must wait");
+	cr_expect(obstacle.may_last && strstr(obstacle.why, "lock daemon"));
 	cr_expect_eq(n_calls, 1);
 }
