@@ -219,14 +219,14 @@ static int open_with_most_rights(const char *path, const struct mount *m, struct
 }
 
 /* A service that reaches the directory at two places has two second keys, so it counts as two. */
-static struct byte_range range_of(const struct tree *t, size_t directory, const struct range_request *request)
+static struct byte_range range_of(const struct lock_site *site, const struct range_request *request)
 {
-	const char *below = t->path + directory;
+	const struct tree *t = site->tree;
 
 	return (struct byte_range){
 		.mount = t->mount,
-		.file = hash_bytes(0, below, strlen(below)),
-		.service = hash_mix(request->service.id ^ place_in_mount(&t->mount, t->path, directory)),
+		.file = site->file,
+		.service = hash_mix(request->service.id ^ place_in_mount(&t->mount, t->path, site->directory)),
 		.purpose = request->only_tests ? BYTE_RANGE_TEST : BYTE_RANGE_HOLD,
 		.permits = request->permits,
 		.permit = request->permit,
@@ -235,22 +235,23 @@ static struct byte_range range_of(const struct tree *t, size_t directory, const 
 	};
 }
 
-int lock_file_take(const struct tree *t, size_t directory, struct writers writers, const struct range_request *request,
-		   struct range_hold **ret, struct range_obstacle *obstacle)
+int lock_file_take(const struct lock_site *site, const struct range_request *request, struct range_hold **ret,
+		   struct range_obstacle *obstacle)
 {
+	const struct tree *t = site->tree;
 	char path[HIDDEN_PATH_BYTES];
 	bool is_read_only;
 	struct stat st;
 
 	*ret = NULL;
-	tree_hidden_path(t, directory, SHARED_LOCK_FILE, path);
+	tree_hidden_path(t, site->directory, SHARED_LOCK_FILE, path);
 	int fd = open_with_most_rights(path, &t->mount, &st, &is_read_only);
 
-	if (fd >= 0 && tree_is_intruder(t, directory, &st)) {
+	if (fd >= 0 && tree_is_intruder(t, site->directory, &st)) {
 		close(fd);
 		return -ENOENT;
 	}
-	if (fd >= 0 && !request->only_tests && admit_new_writers(fd, &st, writers) && is_read_only) {
+	if (fd >= 0 && !request->only_tests && admit_new_writers(fd, &st, site->writers) && is_read_only) {
 		close(fd);
 		fd = open_with_most_rights(path, &t->mount, &st, &is_read_only);
 	}
@@ -260,7 +261,7 @@ int lock_file_take(const struct tree *t, size_t directory, struct writers writer
 	int rc = -ENOMEM;
 
 	if (h) {
-		*h = (struct range_hold){ .range = range_of(t, directory, request), .process = getpid() };
+		*h = (struct range_hold){ .range = range_of(site, request), .process = getpid() };
 		h->range.is_read_only = is_read_only;
 		memcpy(h->path, path, strlen(path) + 1);
 		rc = take(h, fd, request, obstacle);

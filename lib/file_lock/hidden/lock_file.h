@@ -44,11 +44,18 @@ struct range_hold {
 	char path[]; /* of the shared lock file */
 };
 
-/* Takes the hold in the shared lock file of a directory. If that is this user's, it is first opened to `writers`.
- * Returns as range_lock_acquire(), or -ENOENT, -EACCES or -ENXIO if the file is absent, unreadable or not a regular
- * one. Whatever it returns, it sets *ret to NULL or to a hold that must be released. */
-int lock_file_take(const struct tree *t, size_t directory, struct writers writers, const struct range_request *request,
-		   struct range_hold **ret, struct range_obstacle *obstacle);
+/* Where a hold is taken. */
+struct lock_site {
+	const struct tree *tree;
+	size_t directory;       /* of the shared lock file */
+	struct writers writers; /* to whom that is opened first, if it is this user's */
+	uint64_t file;          /* the hash by which it knows the locked file */
+};
+
+/* Returns as range_lock_acquire(), or -ENOENT, -EACCES or -ENXIO if the shared lock file is absent, unreadable or not a
+ * regular one. Whatever it returns, it sets *ret to NULL or to a hold that must be released. */
+int lock_file_take(const struct lock_site *site, const struct range_request *request, struct range_hold **ret,
+		   struct range_obstacle *obstacle);
 
 /* Returns whether the hold keeps out all who conflict with it, and so needs no other shared lock file. */
 bool lock_file_serves(const struct range_hold *h);

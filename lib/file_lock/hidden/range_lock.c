@@ -71,22 +71,46 @@ static bool is_shared_path(const struct descent *d)
 
 /* ---- the shared lock files that exist ---- */
 
+static void keep(struct range_lock *lock, struct range_hold *h)
+{
+	h->next = lock->holds;
+	lock->holds = h;
+	lock->stamp += h->stamp;
+}
+
+/* The hard links of a file have only its inode in common. */
+static int take_inode(struct descent *d, struct lock_site site)
+{
+	struct range_hold *h;
+
+	if (S_ISDIR(d->of_file.st_mode) || d->of_file.st_nlink < 2)
+		return 0;
+	site.file = hash_mix(d->of_file.st_ino);
+	int rc = lock_file_take(&site, d->request, &h, d->obstacle);
+
+	if (h)
+		keep(d->lock, h);
+	return hidden_file_is_out_of_reach(rc) ? -EAGAIN : rc;
+}
+
 static int take_existing(struct descent *d, size_t directory)
 {
-	struct writers writers = tree_writers_of_lock_file(&d->tree, directory, d->writers);
+	const char *below = d->tree.path + directory;
+	struct lock_site site = { .tree = &d->tree,
+				  .directory = directory,
+				  .writers = tree_writers_of_lock_file(&d->tree, directory, d->writers),
+				  .file = hash_bytes(0, below, strlen(below)) };
 	char path[HIDDEN_PATH_BYTES];
 	struct range_hold *h;
-	int rc = lock_file_take(&d->tree, directory, writers, d->request, &h, d->obstacle);
+	int rc = lock_file_take(&site, d->request, &h, d->obstacle);
 
 	if (h) {
-		h->next = d->lock->holds;
-		d->lock->holds = h;
-		d->lock->stamp += h->stamp;
+		keep(d->lock, h);
 		if (!lock_file_serves(h))
 			d->closed = directory;
 		else if (!d->served)
 			d->served = directory;
-		return rc;
+		return rc ? rc : take_inode(d, site);
 	}
 	if (!hidden_file_is_out_of_reach(rc))
 		return rc;

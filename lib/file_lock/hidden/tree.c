@@ -63,10 +63,15 @@ struct writers tree_writers_of_lock_file(const struct tree *t, size_t directory,
 /* It asks for no size or time, so Lustre needs no data server, and NFS writes nothing back. */
 int tree_examine_file(const char *path, struct stat *ret)
 {
+	unsigned wanted = STATX_TYPE | STATX_MODE | STATX_UID | STATX_GID | STATX_INO | STATX_NLINK;
 	struct statx found;
 
-	if (statx(AT_FDCWD, path, 0, STATX_TYPE | STATX_MODE | STATX_UID | STATX_GID, &found) == 0) {
-		*ret = (struct stat){ .st_mode = found.stx_mode, .st_uid = found.stx_uid, .st_gid = found.stx_gid };
+	if (statx(AT_FDCWD, path, 0, wanted, &found) == 0) {
+		*ret = (struct stat){ .st_mode = found.stx_mode,
+				      .st_uid = found.stx_uid,
+				      .st_gid = found.stx_gid,
+				      .st_ino = found.stx_ino,
+				      .st_nlink = found.stx_nlink };
 		return 1;
 	}
 	bool is_forbidden = errno == EPERM || errno == ENOSYS; /* as in some containers */

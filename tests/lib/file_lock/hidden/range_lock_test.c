@@ -134,6 +134,16 @@ Test(range_lock, other_files_and_holders_of_one_service_do_not_conflict)
 	cr_expect_eq(acquire_file("a/b/g", 2, 2, WRITE), 0);
 }
 
+Test(range_lock, two_hard_links_conflict_only_between_services)
+{
+	cr_assert(shell("touch a/b/f && ln a/b/f a/link"));
+	cr_assert_eq(acquire(0, 1, WRITE), 0);
+	cr_expect_eq(acquire_file("a/link", 1, 2, READ), -EBUSY);
+	cr_expect_eq(acquire_file("a/link", 1, 1, WRITE), 0);
+	cr_expect(release(0) && release(1));
+	cr_expect_eq(acquire_file("a/link", 1, 2, WRITE), 0);
+}
+
 Test(range_lock, all_permits_of_a_service_are_held_at_once_and_each_excludes_other_services)
 {
 	struct range_request request = { below_top("a/b/f"), { SERVICE_POOL, 1, 0, "" }, .permits = 9 };
