@@ -28,7 +28,8 @@ struct wanted {
 	enum { NOT_HELD, KEY_HELD, HELD } state;
 };
 
-/* Orders locks before names, and keys by their bytes; a prefix precedes the longer key. */
+/* Orders locks before names, and keys by their bytes; a prefix precedes the longer key. Only paxctl passes one key in
+ * both sessions of a job, and the job's own comes first, so that one process of each job waits in the pool. */
 static int compare(const void *left, const void *right)
 {
 	const struct paxshm_lock_handle *a = ((const struct wanted *)left)->handle;
@@ -37,7 +38,9 @@ static int compare(const void *left, const void *right)
 
 	if (order == 0)
 		order = memcmp(a->key, b->key, MIN(a->key_len, b->key_len));
-	return order ? order : (int)a->key_len - (int)b->key_len;
+	if (order == 0)
+		order = (int)a->key_len - (int)b->key_len;
+	return order ? order : (a->session->files.job != NULL) - (b->session->files.job != NULL);
 }
 
 /* Orders the incomplete locks of files by their places, after all others. */

@@ -36,15 +36,49 @@ test_keeps_values_in_each_job() {
 	exits 0 paxctl job -- file_calls values
 }
 
-test_refuses_a_relative_path_as_a_plain_key() {
+test_a_plain_key_that_names_a_file_excludes_other_jobs() {
 	touch count && program work <<<true
+	hold named paxctl job -- paxctl lock --also ./absent --also absent.lock --also key --also work count
 	for keys in count ./absent absent.lock 'key --also count'; do
-		exits 64 paxctl job -- sh -c "paxctl lock $keys -- true"
-		prints 'would not exclude other jobs; add --file'
+		exits 1 paxctl job -- sh -c "paxctl lock -n $keys -- true"
+		prints "^paxctl: ${keys##* }: held by pid $owner "
 	done
-	exits 64 paxctl job -- sh -c 'paxctl lock --pid $$ count'
-	exits 0 paxctl job -- sh -ec 'paxctl lock key true; paxctl lock work ./work; paxctl lock -j 2 count true'
-	exits 0 paxctl job --private -- paxctl lock count true
+	is_taken 'outside a job' paxctl lock -n count
+	exits 1 paxctl job -- sh -c 'paxctl lock -w 0.1 --pid $$ count'
+	exits 0 paxctl job -- sh -ec 'paxctl lock -n key true; paxctl lock -n work ./work; paxctl lock -n -j 2 count true'
+	exits 0 paxctl job -- paxctl lock -n --file count true
+	exits 0 paxctl job --private -- paxctl lock -n count true
+	let_go named
+}
+
+test_a_script_holds_a_plain_key_that_names_a_file_against_other_jobs() {
+	touch count && mkfifo step resume || exit 1
+	paxctl job -- sh -ec 'paxctl lock --pid $$ count; : >step; cat resume; paxctl unlock --pid $$ count; cat step' &
+	cat step
+	is_taken 'outside the job' paxctl lock -n count
+	: >resume
+	exits 0 paxctl lock -w 60 count true
+	: >step
+	wait $! || fail 'the script has failed'
+}
+
+test_jobs_below_a_lock_of_their_plain_key_exclude_only_each_other() {
+	touch count && mkfifo entered leave || exit 1
+	for mode in -x -s; do
+		exits 0 paxctl lock $mode count paxctl job -- paxctl lock -n count true
+	done
+	exits 9 paxctl lock count -c 'paxctl job -- paxctl lock count -c ": >entered; cat leave" & cat entered
+		paxctl job -- paxctl lock -n -E 9 count true; status=$?; : >leave; wait; exit $status'
+}
+
+# The inner command inherits the outer lock in its environment, but gets its turn only after that has ended.
+test_a_lock_inside_the_job_does_not_count_as_one_around_it() {
+	touch count && mkfifo entered leave finish || exit 1
+	paxctl job -- sh -c 'paxctl lock -s count -c "paxctl lock count -c \": >entered; cat leave\" &"; cat finish' &
+	cat entered
+	is_taken 'outside the job' paxctl lock -n count
+	: >leave && : >finish
+	wait $!
 }
 
 test_takes_a_path_that_is_too_long_for_a_key_as_a_file() {

@@ -52,6 +52,8 @@ test_a_colleagues_file_is_refused_as_a_plain_key() {
 	exits 0 as $ada paxctl lock group/count -- true
 	exits 64 as $bob paxctl lock group/count -- true
 	prints "would not exclude the file's owner; add --file"
+	exits 64 as $bob paxctl job -- paxctl lock group/count -- true
+	prints "would not exclude the file's owner; add --file"
 	exits 0 as $bob paxctl lock ada/store -- true
 }
 
@@ -64,6 +66,11 @@ test_a_full_home_counts_as_no_home() {
 	prints 'No space left'
 	hold homeless as $ada paxctl lock --file ada/store/file
 	is_taken 'another job' as $ada paxctl job -- paxctl lock -n --file ada/store/file
+	hold plain as $ada paxctl job -- paxctl lock ada/store
+	exits 1 as $ada paxctl job -- paxctl lock -n ada/store -- true
+	prints '^paxctl: ada/store: held'
+	exits 0 as $ada paxctl job -- paxctl lock -n ada/other.lock --also ./ada/other.lock -- true
+	let_go plain
 	rm "$pools/filler"
 	exits 0 as $ada setsid -w paxctl lock key -- true
 	is_taken 'the pool' as $ada setsid -w paxctl lock -n --file ada/store/file

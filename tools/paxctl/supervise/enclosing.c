@@ -3,19 +3,26 @@
 #include "tools/paxctl/supervise/enclosing.h"
 
 #include "lib/convention/enclosing.h"
+#include "lib/job/cluster_kind.h"
+#include "lib/process/proc_pids.h"
+#include "lib/process/process_role.h"
 
 /* Items from an earlier acquisition stay in the list. They are harmless, because their tokens no longer match a held
  * lock. If malloc() fails, the command still runs; only its deadlocks go unreported. */
 void enclosing_export(const struct locked_command *h)
 {
+	struct paxshm_status status = PAXSHM_INIT(status);
 	const char *outer = getenv(ENCLOSING_VARIABLE);
-	size_t cap = (outer ? strlen(outer) : 0) + h->n_locks * ENCLOSING_ITEM_BYTES;
+	size_t cap = (outer ? strlen(outer) : 0) + sizeof(status.cluster) + 1 + h->n_locks * ENCLOSING_ITEM_BYTES;
 	char *text = malloc(cap);
 
 	if (!text)
 		return;
 	size_t len = (size_t)snprintf(text, cap, "%s", outer ? outer : "");
 
+	if (paxshm_status(h->s, 0, &status) == 0 && cluster_kind(status.cluster) == CLUSTER_OF_JOB &&
+	    !strstr(text, status.cluster))
+		len += (size_t)snprintf(text + len, cap - len, "%s%s", len ? " " : "", status.cluster);
 	/* One permit stands for all, because the library reports only a few enclosing locks. */
 	for (unsigned i = MAX(h->options->permits, 1) - 1; i < h->n_locks; i++) {
 		const char *key = lock_options_key(h->options, i);
@@ -25,4 +32,43 @@ void enclosing_export(const struct locked_command *h)
 	}
 	setenv(ENCLOSING_VARIABLE, text, 1);
 	free(text);
+}
+
+static bool has_guard_above(void)
+{
+	struct process_stat st;
+
+	if (!process_stat(proc_self(), &st))
+		return false;
+	while (process_stat(st.parent, &st))
+		if (process_guards_lock(&st))
+			return true;
+	return false;
+}
+
+/* The variable alone is no proof, because a submitted job inherits it. Readers cannot be told apart by their tokens. */
+static bool is_held_with_token(paxshm_session *s, const char *key, uint64_t token)
+{
+	struct paxshm_lock_info info = PAXSHM_INIT(info);
+	struct paxshm_who who = PAXSHM_INIT(who);
+
+	if (paxshm_look(s, key, strlen(key), &info) == 0 && info.mode == PAXSHM_PR && info.holders)
+		return has_guard_above();
+	return paxshm_holder(s, key, strlen(key), 0, &who) == 0 && who.token == token;
+}
+
+bool enclosing_holds_around_job(paxshm_session *job, paxshm_session *files, const char *key)
+{
+	struct paxshm_status status = PAXSHM_INIT(status);
+	uint64_t wanted = enclosing_hash(paxshm_space(files), key, strlen(key)), hash, token;
+	const char *at = getenv(ENCLOSING_VARIABLE);
+
+	if (!at || paxshm_status(job, 0, &status) < 0)
+		return false;
+	const char *inside_job = strstr(at, status.cluster) ?: at + strlen(at);
+
+	while (enclosing_next(&at, &hash, &token) && at <= inside_job)
+		if (hash == wanted && is_held_with_token(files, key, token))
+			return true;
+	return false;
 }

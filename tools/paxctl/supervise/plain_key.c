@@ -2,15 +2,21 @@
 #define _GNU_SOURCE
 #include "tools/paxctl/supervise/plain_key.h"
 
+#include <errno.h>
 #include <fnmatch.h>
+#include <inttypes.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "lib/base/base.h"
 #include "lib/base/print.h"
 #include "lib/file/file_key.h"
 #include "lib/job/cluster_kind.h"
+#include "lib/private.h"
+#include "tools/paxctl/common/capacity.h"
 #include "tools/paxctl/common/escape.h"
+#include "tools/paxctl/supervise/enclosing.h"
 
 /* flock(1) creates its file and paxctl does not, so the usual spellings of a lock file count even if there is none. */
 static bool names_file(const char *key)
@@ -32,41 +38,72 @@ static bool names_command(const struct lock_options *options, const char *key)
 	return options->argv && options->argv[0] && strcmp(basename(options->argv[0]), key) == 0;
 }
 
-/* Returns who could use the file of this key without being excluded, or NULL. */
-static const char *who_is_not_excluded(paxshm_session *s, const char *key)
+static int refuse(const char *text)
+{
+	print_error(
+		"paxctl: %s: this is a relative path, but as a plain key it would not exclude the file's owner; add "
+		"--file, or choose a key that names no file\n",
+		text);
+	return EXIT_USAGE;
+}
+
+static bool is_of_pool(paxshm_session *s)
 {
 	struct paxshm_status status = PAXSHM_INIT(status);
 
-	if (paxshm_status(s, 0, &status) < 0)
-		return NULL;
-	enum cluster_kind kind = cluster_kind(status.cluster);
-
-	if (kind == CLUSTER_OF_JOB && names_file(key) && !job_is_private(s))
-		return "other jobs";
-	if (kind == CLUSTER_OF_POOL && is_file_of_colleague(key))
-		return "the file's owner";
-	return NULL;
+	return paxshm_status(s, 0, &status) == 0 && cluster_kind(status.cluster) == CLUSTER_OF_POOL;
 }
 
-bool plain_key_is_refused(paxshm_session *s, const struct lock_options *options)
+/* In `paxctl lock KEY paxctl job paxctl lock KEY`, the twin would wait forever for the outer lock, which already keeps
+ * all others out. So the jobs below that lock use another key, with which they exclude each other. */
+static void name_plain_twin(paxshm_session *job, const char *key, struct twin *twin)
 {
+	bool is_nested = enclosing_holds_around_job(job, twin->s, key);
+
+	print_into(twin->key, sizeof(twin->key), "%s%s", is_nested ? "nested:" : "", key);
+}
+
+/* Jobs without a home share nothing but the locks of files. So their twin is the lock of a file beside the key's, which
+ * never exists. Its name depends on the key's spelling, because different keys must stay different locks. */
+static int name_file_twin(const char *key, struct twin *twin)
+{
+	char path[PATH_MAX];
+	int directory_len = (int)(basename(key) - key);
+
+	print_into(path, sizeof(path), "%.*s.paxshm-key-%016" PRIx64, directory_len, key,
+		   hash_bytes(0, key, strlen(key)));
+	return paxshm_file_key(path, twin->key);
+}
+
+int plain_key_prepare(paxshm_session *s, struct lock_options *options, unsigned i, struct twin *ret)
+{
+	const char *key = lock_options_key(options, i);
 	char text[ESCAPED_MAX];
 
+	*ret = (struct twin){ 0 };
 	/* The first keys are those of -j. flock(1) has no semaphores, so nobody expects them to be paths. */
-	for (unsigned i = options->permits; i <= options->n_also && !options->is_name; i++) {
-		const char *key = lock_options_key(options, i);
+	if (i < options->permits || key_is_of_file(key, strlen(key)) || names_command(options, key))
+		return 0;
+	escape_key(key, strlen(key), text);
+	if (!is_of_job(s))
+		return is_of_pool(s) && is_file_of_colleague(key) ? refuse(text) : 0;
+	if (!names_file(key) || job_is_private(s))
+		return 0;
+	int rc = paxshm_files_session(s, &options->how.deadline_ns, &ret->s);
 
-		if (key_is_of_file(key, strlen(key)) || names_command(options, key))
-			continue;
-		const char *who = who_is_not_excluded(s, key);
-
-		if (who) {
-			print_error(
-				"paxctl: %s: this is a relative path, but as a plain key it would not exclude %s; add "
-				"--file, or choose a key that names no file\n",
-				escape_key(key, strlen(key), text), who);
-			return true;
-		}
+	if (rc < 0) {
+		print_error("paxctl: %s: this key names a file: %s%s\n", text, rc == -ETIMEDOUT ? "timed out: " : "",
+			    open_error_text(rc));
+		return EXIT_NO_AGENT;
 	}
-	return false;
+	bool has_home = ret->s != s;
+
+	if ((!has_home || is_of_pool(ret->s)) && is_file_of_colleague(key))
+		return refuse(text);
+	if (has_home)
+		name_plain_twin(s, key, ret);
+	else if ((rc = name_file_twin(key, ret)) < 0)
+		return fail(text, rc);
+	rc = paxshm_lock_ref(ret->s, ret->key, strlen(ret->key), &ret->handle);
+	return rc < 0 ? fail_for_room(ret->s, text, rc) : 0;
 }
