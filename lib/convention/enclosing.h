@@ -4,7 +4,7 @@
  * reports these with a long wait, so that the agents find deadlocks of nested commands.
  *
  * The variable is a list of "1:HASH:TOKEN", outermost lock first, separated by spaces. 1 is the version of the item.
- * The name of a job's cluster precedes the locks of that job, because their hashes and tokens may equal those of a pool.
+ * The name of a job's cluster precedes that job's locks, because their hashes and tokens may equal a pool's.
  */
 #ifndef PAXSHM_LIB_CONVENTION_ENCLOSING_H
 #define PAXSHM_LIB_CONVENTION_ENCLOSING_H

@@ -23,7 +23,7 @@ struct twin {
 };
 
 /* Prepares the twin of key number `i`. The caller acquires both in one paxshm_lock_many(). The time that it takes to
- * join the pool is added to the options' deadline. Returns 0, or prints why it has failed and returns an exit status. */
+ * join the pool is added to the options' deadline. Returns 0, or prints the cause and returns an exit status. */
 int plain_key_prepare(paxshm_session *s, struct lock_options *options, unsigned i, struct twin *ret);
 
 #endif
