@@ -23,7 +23,9 @@ fi
 # In namespaces, mpirun listens only on loopback, and a program that looks for an agent finds none of this machine's.
 [ "$(id -u)" = 0 ] && alone='unshare -mn' || alone='unshare -rmn'
 if [ -z "${IN_NAMESPACES:-}" ] && $alone ip link set lo up 2>/dev/null; then
-	IN_NAMESPACES=1 exec $alone "$0" "$@"
+	# shellcheck disable=SC2086
+	with_own_tmp env IN_NAMESPACES=1 $alone "$0" "$@"
+	exit
 elif [ -n "${IN_NAMESPACES:-}" ]; then
 	output=/tmp/paxshm-$(id -u) # where programs that ensure() starts write their output
 	mkdir -p "$output"

@@ -22,6 +22,8 @@ if [ -z "${RELEASED_TREE:-}" ]; then
 	# A test that installs paxshm must install this version. Its settings must not make the shared build outdated.
 	printf '#!/bin/sh\nexec "%s" "$@" -C "%s" BUILD="%s" -o "%s/flags"\n' "$(command -v make)" "$top" "$BUILD" "$BUILD" \
 		>"$work/bin/make" && chmod +x "$work/bin/make"
+	# The counts of system calls depend on the hidden files in /tmp. Tests leave them out if strace fails.
+	may_unshare 'the counts of system calls' --mount || ln -s /bin/false "$work/bin/strace"
 	# ls fails if an exclusion or a pattern names no file.
 	awk -v release="$old_release" '$1 == release { print $2 }' "$excluded" | env -C "$work/tests" xargs ls >/dev/null &&
 		tests=$(env -C "$work/tests" sh -c "ls $*") || exit 1
@@ -32,7 +34,7 @@ fi
 cd "$RELEASED_TREE" && log=$(mktemp -p "$PWD") && PATH=$PWD/bin:$PATH || exit 1
 trap : TERM # so that the output of a test that hangs is printed
 case $1 in
-*.py) tests/python/python_test.sh -v "$(basename "$1" .py)" ;;
+*.py) with_own_tmp tests/python/python_test.sh -v "$(basename "$1" .py)" ;;
 *) "tests/$1" ;;
 esac >"$log" 2>&1
 awk -v rc=$? -v release="$old_release" -v test="$1" '
