@@ -15,6 +15,7 @@ RELEASED(paxshm_space_info, 152);
 RELEASED(paxshm_group, 48);
 RELEASED(paxshm_acquire, 24);
 RELEASED(paxshm_grant, 168);
+RELEASED(paxshm_inputs, 24);
 RELEASED(paxshm_job, 40);
 RELEASED(paxshm_status, 496);
 RELEASED(paxshm_host, 88);

@@ -23,7 +23,7 @@
 /* Flags of struct paxshm_acquire. The first is also one of struct paxshm_find. */
 #define ACQUIRE_OUTWAITS_MISSING (1u << 27) /* see lib/session/missing_holder.h */
 /* The host returns this shared lock as soon as it is released. Otherwise the next writer would depend on every host
- * that has looked for a marker (lib/once/marker.h), and their shares would fill the lock table. */
+ * that has looked for a marker (lib/once/once.c), and their shares would fill the lock table. */
 #define ACQUIRE_ONLY_LOOKS (1u << 28)
 /* The caller holds another hard link to this file, and will release that one last (lib/file_lock/link_key.h). */
 #define ACQUIRE_HOLDS_OTHER_LINK (1u << 21)

@@ -2,7 +2,7 @@
 /*
  * path: which file a path means, and whether that file exists, on a file system that other hosts change.
  *
- * Used by: the keys of files, marker.c, and whoever waits for a file of another host.
+ * Used by: the keys of files, lib/once, and whoever waits for a file of another host.
  */
 #ifndef PAXSHM_LIB_FILE_PATH_H
 #define PAXSHM_LIB_FILE_PATH_H

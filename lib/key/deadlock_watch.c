@@ -29,6 +29,20 @@ void deadlock_watches_init(struct deadlock_watches *d, bool asks, const char *en
 		d->enclosing[d->n_enclosing++] = hold;
 }
 
+bool deadlock_is_enclosed(const struct paxshm_session *s, const void *key, size_t len, uint64_t *ret_token)
+{
+	const struct deadlock_watches *d = &s->deadlocks;
+	uint64_t hash = enclosing_hash(s->tables->space, key, len);
+
+	for (unsigned i = d->n_enclosing; i-- > 0;) {
+		if (d->enclosing[i].key_hash == hash) {
+			*ret_token = d->enclosing[i].token;
+			return true;
+		}
+	}
+	return false;
+}
+
 /* ---- the locks of this thread; the caller holds the mutex ---- */
 
 static bool is_held_by_this_thread(const struct paxshm_lock_handle *l)
@@ -83,6 +97,21 @@ static void collect_holds(const struct paxshm_session *s, struct wait_report *re
 	}
 	for (unsigned i = 0; i < d->n_enclosing && report->n_holds < WAIT_HOLDS_MAX; i++)
 		report->holds[report->n_holds++] = d->enclosing[i];
+}
+
+/* ---- a wait for a lock of the thread itself ---- */
+
+bool deadlock_thread_holds(struct paxshm_session *s, const void *key, size_t len)
+{
+	bool holds = false;
+
+	pthread_mutex_lock(&s->mutex);
+	struct handle_walk walk = { s->handles, s->by_key.first };
+
+	for (const struct paxshm_lock_handle *l; !holds && (l = handle_walk_next(&walk));)
+		holds = l->key_len == len && memcmp(l->key, key, len) == 0 && is_held_by_this_thread(l);
+	pthread_mutex_unlock(&s->mutex);
+	return holds;
 }
 
 /* ---- the report; the caller holds the mutex ---- */

@@ -4,7 +4,7 @@
  * whether it must give up in order to break a deadlock (shm/session/wait_report.h). A shorter wait sends nothing.
  * If the program has not asked for that error, the thread prints a deadlock that lasts.
  *
- * Used by: lock.c.
+ * Used by: lock.c and lib/once.
  */
 #ifndef PAXSHM_LIB_KEY_DEADLOCK_WATCH_H
 #define PAXSHM_LIB_KEY_DEADLOCK_WATCH_H
@@ -15,6 +15,7 @@
 #define ENCLOSING_MAX 16u /* if there are more enclosing locks, only the outermost ones are reported */
 
 struct paxshm_lock_handle;
+struct paxshm_session;
 
 struct deadlock_watches { /* of a session */
 	bool asks;        /* atomic: the program wants -EDEADLK (PAXSHM_DEADLOCKS) */
@@ -41,6 +42,11 @@ static inline void deadlock_watches_ask(struct deadlock_watches *d, bool asks)
 {
 	atom_store_relaxed(&d->asks, asks);
 }
+
+/* Returns whether the calling thread has acquired this key in the session, and still holds it. */
+bool deadlock_thread_holds(struct paxshm_session *s, const void *key, size_t len);
+/* Returns whether the environment names this key as an enclosing lock, and stores the token of the innermost one. */
+bool deadlock_is_enclosed(const struct paxshm_session *s, const void *key, size_t len, uint64_t *ret_token);
 
 int deadlock_watch_look(struct wait_watch *watch);
 

@@ -1,18 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * once: work that is done once under the lock of a file, in the steps of marker.h. The agent knows nothing of it.
- */
 #include "lib/once/once.h"
 
 #include <errno.h>
 
+#include "lib/base/print.h"
 #include "lib/file/file_key.h"
 #include "lib/file/file_system.h"
-#include "lib/once/marker.h"
-#include "lib/job/job_names.h"
-#include "lib/job/pool_directory.h"
 #include "lib/key/agent_grant.h"
+#include "lib/key/deadlock_watch.h"
 #include "lib/locks/lock.h"
+#include "lib/once/attempt.h"
 #include "lib/private.h"
 #include "lib/session/files.h"
 #include "lib/session/lease.h"
@@ -20,60 +17,191 @@
 
 struct paxshm_once {
 	paxshm_lock_handle *lock;
-	paxshm_lock_handle *queue; /* the job's own lock (MARKER_QUEUE), or NULL */
-	struct marker marker;
+	paxshm_lock_handle *queue; /* This is the job's own lock (ONCE_QUEUE), or NULL. */
+	bool has_ended;            /* The attempt has succeeded or failed. */
+	char key[FILE_KEY_BYTES];
+	struct attempt attempt;
 };
 
-/* FILE may be another holder's work: the file system may have hung for longer than the lease, or the previous holder
- * may have made FILE a link, which leads to a file with another key. */
-static int begin_attempt(struct marker *m, paxshm_lock_handle *l)
+/* ---- without a lock ---- */
+
+int paxshm_once_new(const char *path, const struct paxshm_inputs *from, enum once_mode mode, paxshm_once **ret_once)
 {
-	char key[FILE_KEY_BYTES];
-	int rc = marker_begin(m);
+	struct paxshm_once *once = calloc(1, sizeof(*once));
 
-	if (rc <= 0 || !m->is_retry)
+	if (!once)
+		return -ENOMEM;
+	once->attempt.mode = mode;
+	once->attempt.watch = -1;
+	int rc = inputs_init(&once->attempt.inputs, from);
+
+	if (rc < 0 || (rc = output_resolve(&once->attempt.output, path)) < 0) {
+		paxshm_once_free(once);
 		return rc;
-	bool has_key = file_key_make(m->path, key) == (int)l->key_len && memcmp(key, l->key, l->key_len) == 0;
-
-	if ((rc = has_key ? lock_check_after_pause(l) : -ESTALE) == 0 &&
-	    (rc = marker_retry(m, cluster_kind(l->session->cluster) == CLUSTER_OF_SITE)) == 0)
-		return 1;
-	file_system_unwatch(&m->watch);
-	return rc;
+	}
+	file_key_make(once->attempt.output.path, once->key);
+	*ret_once = once;
+	return 0;
 }
 
-/* Acquires the exclusive lock unless the work gets done meanwhile, and then looks again. Returns as
- * paxshm_once_begin(). Only the result 1 leaves a held lock, in *ret_lock. */
-static int acquire_if_needed(paxshm_session *s, const char *key, const struct paxshm_acquire *how,
-			     struct wait_limit wait_limit, struct paxshm_grant *grant, struct marker *marker,
-			     paxshm_lock_handle **ret_lock)
+void paxshm_once_free(paxshm_once *once)
 {
-	struct paxshm_acquire try = *how, shared = *how;
+	if (!once)
+		return;
+	paxshm_once_release(once);
+	inputs_release(&once->attempt.inputs);
+	free(once);
+}
+
+int paxshm_once_look(paxshm_once *once)
+{
+	return attempt_look(&once->attempt);
+}
+
+bool paxshm_once_is_unfinished(paxshm_once *once)
+{
+	return record_exists(paxshm_once_path(once)) > 0;
+}
+
+void paxshm_once_disown(paxshm_once *once)
+{
+	(void)record_ensure(&once->attempt.record, paxshm_once_path(once), (struct once_stamp){ 0 });
+}
+
+const char *paxshm_once_bad_input(const paxshm_once *once)
+{
+	return once->attempt.inputs.culprit;
+}
+
+const char *paxshm_once_path(const paxshm_once *once)
+{
+	return once->attempt.output.path;
+}
+
+const char *paxshm_once_key(const paxshm_once *once)
+{
+	return once->key;
+}
+
+paxshm_lock_handle *paxshm_once_lock(const paxshm_once *once)
+{
+	return once->lock;
+}
+
+paxshm_session *paxshm_once_session(const paxshm_once *once)
+{
+	return once->lock->session;
+}
+
+/* ---- acquiring ---- */
+
+/* One limit covers the waits in both sessions, so that no signal or paxshm_cancel() gets lost between them. */
+struct wait {
+	struct paxshm_once *once;
+	const struct paxshm_acquire *how;
+	struct paxshm_grant *grant;
+	const struct once_driver *driver;
+	struct wait_limit limit;
+};
+
+static int acquire(const struct wait *w, paxshm_lock_handle *l, const struct paxshm_acquire *how)
+{
+	if (w->driver)
+		return w->driver->acquire(l->session, (const char *)l->key, l, how);
+	return lock_acquire_within(l, how, w->limit, how->mode == PAXSHM_PR ? NULL : w->grant);
+}
+
+/* Returns whether this thread holds the key, or a paxctl around this process does. The environment alone is no proof of
+ * the latter, because a background process keeps it after the release. */
+static bool waits_for_itself(paxshm_session *s, const char *key)
+{
+	struct paxshm_lock_info info = PAXSHM_INIT(info);
+	struct paxshm_who holder = PAXSHM_INIT(holder);
+	size_t len = strlen(key);
+	uint64_t token;
+
+	if (deadlock_thread_holds(s, key, len))
+		return true;
+	if (!deadlock_is_enclosed(s, key, len, &token))
+		return false;
+	if (paxshm_holder(s, key, len, 0, &holder) == 0 && holder.token == token)
+		return true;
+	return paxshm_look(s, key, len, &info) == 0 && info.mode == PAXSHM_PR && info.owner.pid;
+}
+
+/* Acquires the exclusive lock unless the work gets done meanwhile. Returns 1 with the lock, 0 or an error. A try is all
+ * that a lone caller needs. The others wait for the shared lock, so that they all look at the same time. */
+static int acquire_unless_done(const struct wait *w, paxshm_lock_handle *l)
+{
+	struct paxshm_acquire try = *w->how, shared = *w->how;
+	bool may_wait = !(w->how->flags & PAXSHM_NOWAIT);
+
+	try.flags |= PAXSHM_NOWAIT;
+	if (may_wait && try.no_quorum == PAXSHM_FAIL)
+		try.no_quorum = PAXSHM_RETURN;
+	int rc = acquire(w, l, &try);
+
+	if (rc == -EBUSY && may_wait && !w->how->deadline_ns && waits_for_itself(l->session, (const char *)l->key))
+		return -EDEADLK;
+	/* A try also fails after a long outage, for which the caller may want to wait. */
+	if ((rc == -EBUSY || rc == -ENETUNREACH) && may_wait) {
+		shared.mode = PAXSHM_PR;
+		shared.flags |= ACQUIRE_ONLY_LOOKS;
+		if ((rc = acquire(w, l, &shared)) < 0)
+			return rc;
+		rc = attempt_look_again(&w->once->attempt);
+		(void)lock_undo(l);
+		if (rc <= 0)
+			return rc;
+		rc = acquire(w, l, w->how);
+	} else if (rc == -ETIMEDOUT && may_wait) { /* After the deadline, there is time for only one more grant. */
+		rc = acquire(w, l, w->how);
+	}
+	return rc < 0 ? rc : 1;
+}
+
+/* The output may be another holder's work: the file system may have hung for longer than the lease, or the previous
+ * holder may have made the output a link, which leads to a file with another key. */
+static int check_before_moving(const struct wait *w, paxshm_lock_handle *l)
+{
+	char key[FILE_KEY_BYTES];
+
+	if (w->driver)
+		w->driver->before_moving();
+	file_key_make(paxshm_once_path(w->once), key);
+	return strcmp(key, w->once->key) == 0 ? lock_check_after_pause(l) : -ESTALE;
+}
+
+/* Returns as paxshm_once_acquire(). The first caller in a job's queue only looks. */
+static int begin_under_lock(const struct wait *w, paxshm_lock_handle *l)
+{
+	struct attempt *a = &w->once->attempt;
+	int state = attempt_look_again(a), rc;
+
+	if (state <= 0 || !key_is_of_file(l->key, l->key_len))
+		return MIN(state, 1);
+	if (attempt_survey(a) && (rc = check_before_moving(w, l)) < 0)
+		return rc;
+	return attempt_begin(a, state);
+}
+
+/* Returns as paxshm_once_acquire(). Only the result 1 leaves a held lock, in *ret_lock. */
+static int lock_if_needed(const struct wait *w, paxshm_session *s, const char *key, paxshm_lock_handle **ret_lock)
+{
 	bool is_queue = !key_is_of_file(key, strlen(key));
 	paxshm_lock_handle *l;
 	/* The lock of the queue is the library's own, so it appears in no notice of a deadlock. */
-	int rc = (is_queue ? handle_ref : paxshm_lock_ref)(s, key, strlen(key), &l);
+	int rc = (is_queue && !w->driver ? handle_ref : paxshm_lock_ref)(s, key, strlen(key), &l);
 
 	if (rc < 0)
 		return rc;
-	try.flags |= PAXSHM_NOWAIT;
-	shared.mode = PAXSHM_PR;
-	shared.flags |= ACQUIRE_ONLY_LOOKS;
-	rc = lock_acquire_within(l, &try, wait_limit, grant);
-	bool is_held = rc == 0;
-
-	/* A try also fails after a long outage, for which the caller may want to wait. */
-	if ((rc == -EBUSY || rc == -ENETUNREACH) && !(how->flags & PAXSHM_NOWAIT) &&
-	    (rc = lock_acquire_within(l, &shared, wait_limit, NULL)) == 0) {
-		rc = marker_still_needed(marker);
-		(void)lock_release_now(l);
-		is_held = rc > 0 && (rc = lock_acquire_within(l, how, wait_limit, grant)) == 0;
-	}
-	if (rc == -ENETUNREACH && how->no_quorum == PAXSHM_FAIL)
+	rc = acquire_unless_done(w, l);
+	if (rc == -ENETUNREACH && w->how->no_quorum == PAXSHM_FAIL && !w->driver)
 		agent_grant_fail(l);
-	if (is_held && (rc = is_queue ? marker_still_needed(marker) : begin_attempt(marker, l)) <= 0) {
+	if (rc > 0 && (rc = begin_under_lock(w, l)) <= 0) {
 		lock_undo(l);
-		rc = rc == -ENOSPC ? -EDQUOT : rc; /* callers would interpret -ENOSPC as a full lock table */
+		if (rc == -ENOSPC && !w->driver) /* A program would take this for a full lock table. */
+			rc = -EDQUOT;
 	}
 	if (rc > 0)
 		*ret_lock = l;
@@ -82,97 +210,100 @@ static int acquire_if_needed(paxshm_session *s, const char *key, const struct pa
 	return rc;
 }
 
-static void release(paxshm_lock_handle *l)
+/* The first caller in the queue may be waiting for a lock that this one holds. */
+static bool must_skip_queue(paxshm_session *s, const char *key)
 {
-	if (l) {
-		(void)lock_release_now(l);
-		paxshm_lock_unref(l);
-	}
+	size_t len = strlen(key);
+	uint64_t token;
+
+	return deadlock_thread_holds(files_peek(s, key, len), key, len) || deadlock_is_enclosed(s, key, len, &token);
 }
 
-/* One limit covers the waits in both sessions, so that no signal or paxshm_cancel() gets lost between them. */
-static int begin(paxshm_session *s, struct paxshm_once *once, const struct paxshm_acquire *how,
-		 struct paxshm_grant *grant)
+/* Where a job's cluster passes the locks of files on, the caller first queues in that cluster, so that only one node of
+ * the job joins the pool. Exclusion never depends on the queue's lock, so its loss is ignored. */
+int paxshm_once_acquire(paxshm_once *once, paxshm_session *s, const struct paxshm_acquire *how,
+			struct paxshm_grant *grant, const struct once_driver *driver)
 {
-	char queue[sizeof(MARKER_QUEUE) + FILE_KEY_BYTES] = MARKER_QUEUE, *key = queue + strlen(MARKER_QUEUE);
+	char queue[sizeof(ONCE_QUEUE) + FILE_KEY_BYTES];
 	bool interrupted = false;
-	struct wait_limit limit = session_wait_limit(s, how->deadline_ns ? how->deadline_ns : NEVER, &interrupted);
-	struct marker *m = &once->marker;
-	int rc = marker_needed(m);
-
-	if (rc <= 0 || (rc = file_key_remember(m->path)) < 0)
-		return rc;
-	size_t len = (size_t)file_key_make(m->path, key);
-
-	limit.outwaits_agent = !(how->flags & PAXSHM_NOWAIT) && how->no_quorum == PAXSHM_RETRY;
-	if (files_are_elsewhere(s, key, len) &&
-	    (rc = acquire_if_needed(s, queue, how, limit, grant, m, &once->queue)) <= 0)
-		return rc;
-	if ((rc = files_route(&s, key, len, &limit.deadline_ns)) == 0)
-		rc = acquire_if_needed(s, key, how, limit, grant, m, &once->lock);
-	if (rc > 0)
-		m->watch = descriptor_above_stdio(m->watch);
-	else
-		release(once->queue);
-	return rc;
-}
-
-int paxshm_once_begin(paxshm_session *s, const char *path, const struct paxshm_acquire *how, struct paxshm_grant *grant,
-		      paxshm_once **ret_once)
-{
-	struct paxshm_acquire plain = PAXSHM_INIT(plain); /* `how` without the flags of once */
-	int rc = session_check(s);
+	struct wait w = { .once = once, .how = how, .grant = grant, .driver = driver };
+	size_t len = (size_t)file_key_make(paxshm_once_path(once), once->key);
+	int rc = file_key_remember(paxshm_once_path(once));
 
 	if (rc < 0)
 		return rc;
-	if (how && how->size < sizeof(*how))
-		return -EINVAL;
-	if (how)
-		plain = *how;
-	bool cleans = plain.flags & PAXSHM_ONCE_CLEAN, resumes = plain.flags & PAXSHM_ONCE_RESUME;
-
-	plain.flags &= ~(PAXSHM_ONCE_CLEAN | PAXSHM_ONCE_RESUME);
-	if (!path || !ret_once || lock_options_check(&plain) || plain.flags & PAXSHM_ASYNC || plain.mode == PAXSHM_PR ||
-	    (cleans && resumes) || (grant && grant->size < sizeof(*grant)))
-		return -EINVAL;
-	struct paxshm_once *once = calloc(1, sizeof(*once));
-
-	if (!once)
-		return -ENOMEM;
-	once->marker.mode = cleans ? MARKER_CLEAN : resumes ? MARKER_RESUME : MARKER_DEFAULT;
-	once->marker.find_pool = pool_find_for_files;
-	if ((rc = marker_resolve(&once->marker, path)) == 0)
-		rc = begin(s, once, &plain, grant);
-	if (rc == 1)
-		*ret_once = once;
+	w.limit = session_wait_limit(s, how->deadline_ns ? how->deadline_ns : NEVER, &interrupted);
+	w.limit.outwaits_agent = !(how->flags & PAXSHM_NOWAIT) && how->no_quorum == PAXSHM_RETRY;
+	if (files_are_elsewhere(s, once->key, len)) {
+		snprintf(queue, sizeof(queue), ONCE_QUEUE "%s", once->key);
+		if (!must_skip_queue(s, once->key) && (rc = lock_if_needed(&w, s, queue, &once->queue)) <= 0)
+			return rc;
+		if (driver)
+			s = driver->open_files();
+		else
+			rc = files_route(&s, once->key, len, &w.limit.deadline_ns);
+	}
+	if (rc >= 0)
+		rc = lock_if_needed(&w, s, once->key, &once->lock);
+	once->has_ended = rc <= 0;
+	if (rc > 0)
+		once->attempt.watch = descriptor_above_stdio(once->attempt.watch);
 	else
-		free(once);
+		paxshm_once_release(once);
 	return rc;
 }
 
-paxshm_session *once_session(const paxshm_once *once)
+/* ---- after the work ---- */
+
+void paxshm_once_set_lingering(paxshm_once *once, bool lingers)
 {
-	return once->lock->session;
+	struct attempt *a = &once->attempt;
+
+	if (record_ensure(&a->record, a->output.path, a->stamp) == 0)
+		record_write(&a->record, (struct record_note){ .stamp = a->stamp, .lingers = lingers });
 }
 
 /* A lost lock needs no sync, and neither does a forked child, which cannot end the work. */
-void once_sync(paxshm_once *once)
+void paxshm_once_sync(paxshm_once *once)
 {
 	int rc = paxshm_lock_check(once->lock);
 
 	if (rc != -ESTALE && rc != -EPERM)
-		marker_sync(&once->marker);
+		attempt_sync(&once->attempt);
 }
 
-int paxshm_once_end(paxshm_once *once, int done)
+int paxshm_once_conclude(paxshm_once *once, enum once_ending ending)
 {
-	if (once && done)
-		once_sync(once);
-	int rc = once ? lock_check_after_pause(once->lock) : -EINVAL;
-	bool interrupted = false;
+	once->has_ended = ending != ONCE_ABANDONED;
+	return attempt_conclude(&once->attempt, ending);
+}
 
-	if (once) /* a forked child closes its copy, too */
-		file_system_unwatch(&once->marker.watch);
+/* The result of the release is ignored: a lock that is lost after the last check was lost after the work ended. */
+static void release(paxshm_lock_handle **l, bool has_ended)
+{
+	if (!*l)
+		return;
+	(void)(has_ended ? lock_release_now(*l) : lock_undo(*l));
+	paxshm_lock_unref(*l);
+	*l = NULL;
+}
+
+void paxshm_once_release(paxshm_once *once)
+{
+	file_system_unwatch(&once->attempt.watch);
+	release(&once->lock, once->has_ended);
+	release(&once->queue, once->has_ended);
+}
+
+int paxshm_once_end_as(paxshm_once *once, enum once_ending ending)
+{
+	bool done = ending == ONCE_SUCCEEDED, interrupted = false;
+
+	if (done)
+		paxshm_once_sync(once);
+	int rc = lock_check_after_pause(once->lock);
+
+	file_system_unwatch(&once->attempt.watch); /* a forked child closes its copy, too */
 	if (rc == -EINVAL || rc == -EPERM)
 		return rc;
 	if (rc == -ENETUNREACH && done)
@@ -180,16 +311,71 @@ int paxshm_once_end(paxshm_once *once, int done)
 					 session_wait_limit(once->lock->session, NEVER, &interrupted));
 	if (wait_limit_ended(rc))
 		rc = -ENETUNREACH;
-	if (rc == 0 && done)
-		rc = marker_finish(&once->marker);
-	else if (rc == 0)
-		marker_abandon(&once->marker);
-	/* The result of the release is ignored: a lock that is lost after the check above was lost after the work
-	 * ended. */
-	release(once->lock);
-	release(once->queue);
-	free(once);
+	if (rc == 0)
+		rc = paxshm_once_conclude(once, ending);
+	paxshm_once_free(once);
 	if (rc == -ENOSPC)
 		strerror_set_session_limit(SESSION_LIMIT_DISK);
 	return MIN(rc, 0);
+}
+
+/* ---- the public calls ---- */
+
+int once_split_options(const struct paxshm_acquire *how, struct paxshm_acquire *ret_how, enum once_mode *ret_mode)
+{
+	struct paxshm_acquire plain = PAXSHM_INIT(plain);
+
+	if (how && how->size < sizeof(*how))
+		return -EINVAL;
+	if (how)
+		plain = *how;
+	bool cleans = plain.flags & PAXSHM_ONCE_CLEAN, resumes = plain.flags & PAXSHM_ONCE_RESUME;
+
+	plain.flags &= ~(PAXSHM_ONCE_CLEAN | PAXSHM_ONCE_RESUME);
+	if (lock_options_check(&plain) || plain.flags & PAXSHM_ASYNC || plain.mode == PAXSHM_PR || (cleans && resumes))
+		return -EINVAL;
+	*ret_how = plain;
+	*ret_mode = ONCE_AFRESH;
+	if (cleans)
+		*ret_mode = ONCE_CLEAN;
+	if (resumes)
+		*ret_mode = ONCE_RESUME;
+	return 0;
+}
+
+int paxshm_once_begin_from(paxshm_session *s, const char *path, const struct paxshm_inputs *from,
+			   const struct paxshm_acquire *how, struct paxshm_grant *grant, paxshm_once **ret_once)
+{
+	struct paxshm_acquire plain;
+	enum once_mode mode;
+	paxshm_once *once;
+	int rc = session_check(s);
+
+	if (rc < 0 || (rc = once_split_options(how, &plain, &mode)) < 0)
+		return rc;
+	if (!path || !ret_once || (grant && grant->size < sizeof(*grant)))
+		return -EINVAL;
+	if ((rc = paxshm_once_new(path, from, mode, &once)) < 0)
+		return rc;
+	if ((rc = paxshm_once_look(once)) > 0)
+		rc = paxshm_once_acquire(once, s, &plain, grant, NULL);
+	if (rc == 1) {
+		*ret_once = once;
+		return 1;
+	}
+	if (paxshm_once_bad_input(once)) /* A program cannot learn the path from the error. */
+		print_error("paxshm: %s: %s\n", paxshm_once_bad_input(once), once_input_problem(rc));
+	paxshm_once_free(once);
+	return rc;
+}
+
+int paxshm_once_begin(paxshm_session *s, const char *path, const struct paxshm_acquire *how, struct paxshm_grant *grant,
+		      paxshm_once **ret_once)
+{
+	return paxshm_once_begin_from(s, path, NULL, how, grant, ret_once);
+}
+
+int paxshm_once_end(paxshm_once *once, int done)
+{
+	return once ? paxshm_once_end_as(once, done ? ONCE_SUCCEEDED : ONCE_FAILED) : -EINVAL;
 }

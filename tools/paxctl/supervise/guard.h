@@ -47,6 +47,8 @@ struct guard {
 	void (*srun_changed)(struct guard *g);
 	/* Returns whether a descendant (its pid in /proc) only waits for this lock, and so is no heir; may be NULL. */
 	bool (*is_waiter)(struct guard *g, pid_t pid);
+	/* Is called once, if the command has exited with 0 and the guard waits for what it has left; may be NULL. */
+	void (*begins_lingering)(struct guard *g);
 	bool has_srun;     /* an srun is alive in the process tree */
 	bool had_launcher; /* another launcher was alive a moment ago, or since the command was asked to end */
 	uint64_t stop_grace_ms;

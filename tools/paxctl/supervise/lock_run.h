@@ -12,7 +12,8 @@ struct lock_run {
 	struct locked_command held;   /* This has the session, the locks and the guard's state. */
 	struct foreground foreground; /* This is the process that the caller started. */
 	struct child command, shared; /* These wait to run CMD, and the line of --then-shared. */
-	paxshm_session *queue;        /* This holds the job's own lock of `once` (MARKER_QUEUE), or is NULL. */
+	paxshm_once *once;            /* The command is the work of this attempt, or it is NULL. */
+	paxshm_session *queue;        /* This holds the job's own lock of `once` (ONCE_QUEUE), or is NULL. */
 	uint64_t begin_ms;            /* The wait for the lock began then. */
 	int status;                   /* paxctl will end with this status of waitpid(), normally the command's. */
 };

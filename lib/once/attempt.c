@@ -1,0 +1,283 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "lib/once/attempt.h"
+
+#include <errno.h>
+#include <string.h>
+
+#include "lib/base/base.h"
+#include "lib/base/print.h"
+#include "lib/file/file_system.h"
+#include "lib/file/path.h"
+#include "lib/once/saved.h"
+#include "lib/once/store.h"
+
+int attempt_look(struct attempt *a)
+{
+	int rc = inputs_stamp(&a->inputs, a->output.path, &a->stamp);
+
+	return rc < 0 ? rc : output_look(&a->output, a->stamp);
+}
+
+int attempt_look_again(struct attempt *a)
+{
+	int rc = output_refresh(&a->output);
+
+	return rc < 0 ? rc : attempt_look(a);
+}
+
+bool attempt_survey(struct attempt *a)
+{
+	a->has_output = entry_exists(a->output.path);
+	a->has_store = store_exists(a->output.path);
+	*a->old = '\0';
+	if (a->has_store)
+		saved_find_old(a->output.path, a->old);
+	return a->has_output || *a->old;
+}
+
+/* ---- moving outputs ---- */
+
+static int fail_to_move(const struct attempt *a, const char *what, int rc)
+{
+	print_error("paxshm: %s: %s cannot be moved away: %s; move it yourself\n", a->output.path, what, strerror(-rc));
+	return -ENOTEMPTY;
+}
+
+/* Moves away the output of an attempt that had this stamp. If the old output will take its place, the user cannot
+ * simply move it back, so a later --resume does that. */
+static int move_partial_away(struct attempt *a, struct once_stamp stamp)
+{
+	const char *path = a->output.path;
+	int rc = saved_add_partial(path, *a->old ? stamp : (struct once_stamp){ 0 }, a->partial);
+
+	a->partial_stamp = stamp;
+	if (rc < 0) {
+		*a->partial = '\0';
+		return fail_to_move(a, "the output of an unfinished attempt", rc);
+	}
+	if (*a->partial)
+		print_error("paxshm: %s: an attempt did not finish, so its output was moved to %s; work that can "
+			    "continue from such output needs --resume\n",
+			    path, a->partial);
+	return 0;
+}
+
+/* The records go first, or the old output would look unfinished. */
+static int restore_old(struct attempt *a)
+{
+	const char *path = a->output.path;
+	int rc = record_find_and_remove(path);
+
+	if (rc < 0 || (rc = saved_restore_old(path, a->old)) < 0) {
+		print_error("paxshm: %s: the previous output cannot be moved back from %s: %s\n", path, a->old,
+			    strerror(-rc));
+		return -ENOTEMPTY;
+	}
+	*a->old = *a->partial = '\0';
+	return 0;
+}
+
+/* ---- a failure ---- */
+
+/* Ensures that a record exists if the output does. The work may have removed it with its directory. */
+static void leave_unfinished(struct attempt *a)
+{
+	if (entry_exists(a->output.path))
+		(void)record_ensure(&a->record, a->output.path, a->stamp);
+	else
+		(void)record_remove(&a->record, a->output.path);
+}
+
+/* Output that was made while an input changed fits no stamp, so it must not stay for --resume. */
+static void fail(struct attempt *a)
+{
+	bool is_mixed = a->sync_error == -ETXTBSY;
+	int rc = 0;
+
+	if (*a->old && !entry_exists(a->old)) /* The work has removed it with its directory. */
+		*a->old = '\0';
+	if ((*a->old || is_mixed) && entry_exists(a->output.path))
+		rc = move_partial_away(a, is_mixed ? (struct once_stamp){ 0 } : a->stamp);
+	if (rc == 0 && *a->old)
+		(void)restore_old(a);
+	else
+		leave_unfinished(a);
+}
+
+/* ---- before the work ---- */
+
+/* Deals with the output of an unfinished attempt. Returns 1 if it stays for this attempt, and otherwise 0 or an error. */
+static int take_over(struct attempt *a)
+{
+	const char *path = a->output.path;
+	struct record_note earlier = record_read(path);
+	bool is_same_work = stamp_equals(earlier.stamp, a->stamp);
+
+	if (a->mode == ONCE_ACCEPT || (a->mode == ONCE_RESUME && is_same_work)) {
+		int rc = record_ensure_both(&a->record, path, a->stamp);
+
+		if (rc == 0 && earlier.lingers && a->mode == ONCE_RESUME)
+			record_write(&a->record, (struct record_note){ .stamp = a->stamp });
+		return rc < 0 ? rc : 1;
+	}
+	if (earlier.lingers && (is_same_work || !a->stamp.is_set)) {
+		print_error("paxshm: %s: the work has succeeded, but was killed while it waited for its background "
+			    "processes. If the output is complete, repeat the line with -- true as its command; "
+			    "otherwise remove the output. If the work leaves a server running, add -o\n",
+			    path);
+		return -ENOTEMPTY;
+	}
+	return move_partial_away(a, earlier.stamp);
+}
+
+/* The old output is moved before the record is created, so that it never looks unfinished. */
+static int begin_afresh(struct attempt *a, enum once_state state)
+{
+	const char *path = a->output.path;
+	int rc = 0;
+
+	if (state == ONCE_IS_OUTDATED && (rc = saved_add_old(path, a->output.stamp, a->old)) < 0)
+		return fail_to_move(a, "the outdated output", rc);
+	if (a->has_store)
+		rc = store_write_stamp(path, (struct once_stamp){ 0 });
+	if (rc < 0 || (rc = record_renew(&a->record, path, a->stamp)) < 0) {
+		if (*a->old)
+			(void)restore_old(a);
+		return rc;
+	}
+	if (a->mode == ONCE_RESUME && *a->old)
+		saved_resume_partial(path, a->stamp);
+	if (a->has_store)
+		store_tidy(path);
+	return 1;
+}
+
+/* Returns as attempt_begin(). */
+static int prepare_files(struct attempt *a, enum once_state state)
+{
+	int rc;
+
+	if (state == ONCE_IS_MISSING && a->has_output && (rc = take_over(a)) != 0)
+		return rc;
+	if (state == ONCE_IS_MISSING && *a->old) {
+		if ((rc = restore_old(a)) < 0 || (rc = attempt_look_again(a)) <= 0)
+			return rc;
+		state = rc;
+	}
+	if (state == ONCE_IS_OUTDATED && a->mode == ONCE_ACCEPT)
+		return output_mark(&a->output, a->stamp);
+	return begin_afresh(a, state);
+}
+
+int attempt_begin(struct attempt *a, enum once_state state)
+{
+	*a->partial = '\0';
+	a->is_synced = false;
+	a->sync_error = 0;
+	inputs_await_tick(&a->inputs);
+	int rc = prepare_files(a, state);
+
+	if (rc <= 0)
+		return rc;
+	if ((rc = file_system_watch(a->record.path, a->record.device, &a->watch)) < 0) {
+		fail(a);
+		return rc;
+	}
+	return 1;
+}
+
+/* ---- a success ---- */
+
+/* The record must outlast unwritten data. Callers without the lock read the output as soon as the record is gone, and
+ * Lustre removes a name at once, but keeps a closed file's data in the node's cache, which an eviction discards. The
+ * output is synced by itself first, because syncfs(2) reports no errors before Linux 5.8. A stamp needs no sync, because
+ * a damaged one only causes a rebuild. */
+void attempt_sync(struct attempt *a)
+{
+	struct once_stamp now;
+
+	if (a->is_synced)
+		return;
+	a->is_synced = true;
+	if (inputs_stamp(&a->inputs, a->output.path, &now) < 0 || !stamp_equals(now, a->stamp)) {
+		a->sync_error = -ETXTBSY;
+		return;
+	}
+	path_refresh(a->output.path); /* the work may have run on other hosts, too */
+	a->sync_error = file_system_sync(a->output.path);
+	if (a->sync_error == 0 && a->watch >= 0)
+		a->sync_error = file_system_sync_all(a->watch);
+}
+
+/* An empty marker must not take the place of an output. */
+static bool lacks_output(const struct attempt *a)
+{
+	return (a->mode == ONCE_CLEAN || *a->partial || *a->old) && !entry_exists(a->output.path);
+}
+
+/* The user may have completed the earlier output by hand, so it returns. */
+static int fail_without_output(struct attempt *a)
+{
+	const char *path = a->output.path, *advice = "";
+	bool may_return = *a->partial && !*a->old && stamp_equals(a->partial_stamp, a->stamp);
+
+	if (may_return && entry_move_here(path, a->partial) == 0) {
+		advice = ", so the earlier output was moved back; to accept that, repeat the line with -- true";
+		store_tidy(path);
+	} else if (!*a->partial && !*a->old) {
+		advice = "; for a marker, leave out --clean";
+	}
+	print_error("paxshm: %s: the work has not created this file%s\n", path, advice);
+	fail(a);
+	return -ENOENT;
+}
+
+static int create_marker(const char *path)
+{
+	int rc = entry_create_parents(path);
+
+	return rc < 0 ? rc : entry_force(entry_create, path, "");
+}
+
+/* The work is done at the moment when the records are removed. */
+static int succeed(struct attempt *a)
+{
+	const char *path = a->output.path;
+	struct stat attributes;
+
+	if (a->sync_error < 0) {
+		fail(a);
+		return a->sync_error;
+	}
+	if (lacks_output(a))
+		return fail_without_output(a);
+	int existed = path_still_exists(path, 0, &attributes), rc = MIN(existed, 0);
+
+	if (!existed)
+		rc = create_marker(path);
+	if (rc == 0 && (rc = output_mark(&a->output, a->stamp)) == 0) {
+		entry_announce(path);
+		rc = record_remove(&a->record, path);
+	}
+	if (rc < 0) {
+		if (*a->old)
+			fail(a);
+		return rc;
+	}
+	if (existed && (a->has_store || a->has_output))
+		saved_prune(path, a->old);
+	return existed && rc == 0 ? ONCE_UNRECORDED : 0;
+}
+
+int attempt_conclude(struct attempt *a, enum once_ending ending)
+{
+	if (ending == ONCE_SUCCEEDED)
+		return succeed(a);
+	path_refresh(a->output.path);
+	if (ending == ONCE_FAILED)
+		fail(a);
+	else
+		leave_unfinished(a);
+	return 0;
+}

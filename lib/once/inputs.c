@@ -1,0 +1,170 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "lib/once/inputs.h"
+
+#include <errno.h>
+#include <fts.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "lib/base/base.h"
+#include "lib/file/file_system.h"
+#include "lib/file/path.h"
+#include "lib/once/entry.h"
+
+#define HIDDEN_PREFIX ".paxshm-"
+
+/* ---- the list ---- */
+
+static int add_path(struct inputs *in, const char *path)
+{
+	char directory[PATH_MAX] = "";
+
+	if (!path || !*path)
+		return -EINVAL;
+	if (*path != '/' && !getcwd(directory, sizeof(directory)))
+		return -errno;
+	if (asprintf(&in->paths[in->n_paths], "%s%s%s", directory, *directory ? "/" : "", path) < 0)
+		return -ENOMEM;
+	in->n_paths++;
+	return 0;
+}
+
+int inputs_init(struct inputs *in, const struct paxshm_inputs *from)
+{
+	int rc = 0;
+
+	*in = (struct inputs){ 0 };
+	if (!from)
+		return 0;
+	if (from->size < sizeof(*from) || (from->n_paths && !from->paths) || (from->stamp && !*from->stamp))
+		return -EINVAL;
+	if (from->stamp)
+		in->of_text = (struct once_stamp){ .is_set = true, .hash = hash_bytes(1, from->stamp, strlen(from->stamp)) };
+	if (from->n_paths && !(in->paths = calloc(from->n_paths, sizeof(*in->paths))))
+		return -ENOMEM;
+	for (unsigned i = 0; rc == 0 && i < from->n_paths; i++)
+		rc = add_path(in, from->paths[i]);
+	return rc;
+}
+
+void inputs_release(struct inputs *in)
+{
+	for (unsigned i = 0; i < in->n_paths; i++)
+		free(in->paths[i]);
+	free(in->paths);
+}
+
+/* ---- the stamp ---- */
+
+/* Returns the hash of one entry. Only a regular file adds its size and time: those of a directory change with the
+ * hidden files in it. */
+static uint64_t hash_entry(struct inputs *in, const char *name, const struct stat *entry)
+{
+	uint64_t hash = hash_bytes(0, name, strlen(name));
+
+	if (!S_ISREG(entry->st_mode))
+		return hash;
+	if (time_is_before(in->newest, entry->st_mtim))
+		in->newest = entry->st_mtim;
+	hash = hash_mix(hash ^ (uint64_t)entry->st_size);
+	hash = hash_mix(hash ^ (uint64_t)entry->st_mtim.tv_sec);
+	return hash_mix(hash ^ (uint64_t)entry->st_mtim.tv_nsec);
+}
+
+/* Adds an entry of a walk whose names begin at `name_at`. Its attributes are fetched anew, because those of the walk
+ * may come from the client's cache. For a directory, that also renews the cached listing. */
+static int add_entry(struct inputs *in, FTS *walk, FTSENT *entry, size_t name_at, uint64_t *sum)
+{
+	struct stat now = { 0 };
+
+	if (entry->fts_info == FTS_DP)
+		return 0;
+	if (entry->fts_level > 0 && strncmp(entry->fts_name, HIDDEN_PREFIX, strlen(HIDDEN_PREFIX)) == 0)
+		return fts_set(walk, entry, FTS_SKIP);
+	if (entry->fts_info == FTS_DNR || entry->fts_info == FTS_ERR)
+		return -entry->fts_errno;
+	int rc = path_still_exists(entry->fts_path, 0, &now);
+
+	if (rc < 0 && rc != -ELOOP) /* A link that leads nowhere counts with its name. */
+		return rc;
+	*sum += hash_entry(in, entry->fts_path + name_at, &now);
+	return 0;
+}
+
+/* Links are followed, because a directory of inputs often consists of them. */
+static int add_directory(struct inputs *in, char *path, uint64_t *sum)
+{
+	FTS *walk = fts_open((char *[]){ path, NULL }, FTS_LOGICAL | FTS_NOCHDIR, NULL);
+	size_t name_at = (size_t)(basename(path) - path);
+	int rc = 0;
+
+	if (!walk)
+		return -errno;
+	for (FTSENT *entry; rc == 0 && (entry = fts_read(walk));)
+		rc = add_entry(in, walk, entry, name_at, sum);
+	if (rc == 0) /* fts_read() has cleared errno if it has reached the end. */
+		rc = -errno;
+	fts_close(walk);
+	return rc;
+}
+
+static bool is_within(const char *path, const char *directory)
+{
+	size_t len = strlen(directory);
+
+	return strncmp(path, directory, len) == 0 && (len == 1 || path[len] == '/' || path[len] == '\0');
+}
+
+/* The hashes are summed, so that the order of the inputs and of a directory's entries does not matter. */
+static int add_input(struct inputs *in, const char *input, const char *output, uint64_t *sum)
+{
+	char path[PATH_MAX];
+	struct stat attributes;
+	int rc = path_resolve_now(input, path);
+
+	if (rc < 0)
+		return rc;
+	if (is_within(output, path) || is_within(path, output))
+		return -EINVAL;
+	if ((rc = path_still_exists(path, 0, &attributes)) <= 0)
+		return rc < 0 ? rc : -ENOENT;
+	if (S_ISDIR(attributes.st_mode))
+		return add_directory(in, path, sum);
+	if (!S_ISREG(attributes.st_mode))
+		return -EINVAL;
+	*sum += hash_entry(in, basename(path), &attributes);
+	return 0;
+}
+
+int inputs_stamp(struct inputs *in, const char *output, struct once_stamp *ret)
+{
+	struct once_stamp stamp = { .is_set = in->of_text.is_set || in->n_paths, .hash = in->of_text.hash };
+
+	in->culprit = NULL;
+	in->newest = (struct timespec){ 0 };
+	for (unsigned i = 0; i < in->n_paths; i++) {
+		int rc = add_input(in, in->paths[i], output, &stamp.hash);
+
+		if (rc < 0) {
+			in->culprit = in->paths[i];
+			return rc;
+		}
+	}
+	*ret = stamp;
+	return 0;
+}
+
+/* A time without a fraction probably comes from a file system that counts whole seconds, as Lustre does. The server's
+ * clock may differ from this host's, so each input of the last two seconds, or of the future, gets a whole tick. */
+void inputs_await_tick(const struct inputs *in)
+{
+	if (in->newest.tv_sec < time(NULL) - 2)
+		return;
+	if (in->newest.tv_nsec == 0)
+		for (struct timespec left = { .tv_sec = 1 }; nanosleep(&left, &left) < 0 && errno == EINTR;)
+			;
+	file_system_await_tick();
+}
