@@ -106,14 +106,16 @@ static bool is_of_other_service(const struct range_hold *h, const struct holder_
 	return record->file == h->range.file && record->service != h->range.service;
 }
 
-/* Makes the record this service's. Returns whether it had to write. Without a record, each stamp is a new one. */
+/* Makes the record this service's. Returns whether it had to write. Without a record, each stamp is a new one. A writer
+ * whom this file does not serve may still be stopped further down, so its record must tell nobody of a loss. */
 static bool record_holder(struct range_hold *h, int fd, const struct holder_records *found, uint32_t flags)
 {
 	const struct holder_record *last = &found->record;
+	bool is_exclusive = !h->range.is_shared && lock_file_serves(h);
 	struct holder_record mine = { .file = h->range.file,
 				      .service = h->range.service,
 				      .user = geteuid(),
-				      .flags = flags | (h->range.is_shared ? 0 : RECORD_EXCLUSIVE) };
+				      .flags = flags | (is_exclusive ? RECORD_EXCLUSIVE : 0) };
 
 	if (last->file == mine.file && last->service == mine.service && (last->flags & mine.flags) == mine.flags) {
 		h->stamp = last->stamp;

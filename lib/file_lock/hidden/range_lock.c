@@ -410,10 +410,21 @@ int range_lock_renew(const struct range_request *request, struct range_lock *loc
 	return rc;
 }
 
-bool range_lock_is_held(const struct range_lock *lock)
+static bool is_served(const struct range_lock *lock)
 {
 	for (const struct range_hold *h = lock->holds; h; h = h->next)
-		if (lock_file_was_taken_by_other(h))
+		if (lock_file_serves(h))
+			return true;
+	return false;
+}
+
+/* Another writer can take a file that does not serve this holder, and then has to wait at one that does. */
+bool range_lock_is_held(const struct range_lock *lock)
+{
+	bool all_count = !is_served(lock);
+
+	for (const struct range_hold *h = lock->holds; h; h = h->next)
+		if ((all_count || lock_file_serves(h)) && lock_file_was_taken_by_other(h))
 			return false;
 	return true;
 }

@@ -25,7 +25,7 @@ static struct flock calls[3];
 static unsigned n_calls, failures;
 static int failure, create_error;
 static void (*before_link)(void);
-static bool server_forgets, daemon_is_silent;
+static bool server_forgets, daemon_is_silent, top_is_closed;
 
 int fcntl(int fd, int command, ...)
 {
@@ -52,8 +52,11 @@ int fcntl(int fd, int command, ...)
 /* Not every file system of /tmp accepts O_DIRECT as NFS does. */
 int open(const char *path, int flags, ...)
 {
-	errno = create_error;
-	return flags & O_CREAT && create_error ? -1 : (int)syscall(SYS_openat, AT_FDCWD, path, flags & ~O_DIRECT, 0600);
+	bool is_in_top = strrchr(path, '/') == path + strlen(top);
+	int error = top_is_closed && is_in_top ? EACCES : create_error;
+
+	errno = error;
+	return flags & O_CREAT && error ? -1 : (int)syscall(SYS_openat, AT_FDCWD, path, flags & ~O_DIRECT, 0600);
 }
 
 int __open_2(const char *path, int flags); /* what _FORTIFY_SOURCE calls instead */
@@ -413,6 +416,35 @@ Test(range_lock, a_holder_file_stays_for_its_service_or_until_it_is_removed)
 	cr_assert_eq(acquire(1, 1, WRITE), 0);
 	cr_expect_not(release(0));
 	cr_expect_eq(acquire(0, 2, WRITE), -EBUSY);
+}
+
+/* Service 1 can create no holder file beside the upper shared lock file, so both services get past that one. */
+static int acquire_as_guest(unsigned slot)
+{
+	top_is_closed = true;
+	int rc = acquire(slot, 1, WRITE);
+
+	top_is_closed = false;
+	return rc;
+}
+
+Test(range_lock, a_writer_that_is_stopped_further_down_takes_the_lock_from_nobody)
+{
+	mount_as("gpfs g rw");
+	cr_assert(shell("touch .paxshm-locks a/.paxshm-locks"));
+	cr_assert_eq(acquire_as_guest(0), 0);
+	cr_expect_eq(acquire(1, 2, WRITE), -EBUSY);
+	cr_expect(release(0));
+
+	cr_assert_eq(acquire(0, 2, WRITE), 0);
+	cr_assert(shell("rm .paxshm-locks-*")); /* as if the guest had looked just before it was created */
+	cr_expect_eq(acquire_as_guest(1), -EBUSY);
+	cr_expect(release(0));
+
+	cr_assert_eq(acquire_as_guest(0), 0);
+	cr_assert(shell("rm a/.paxshm-locks-*"));
+	cr_expect_eq(acquire(1, 2, WRITE), 0);
+	cr_expect_not(release(0));
 }
 
 static void take_other_turn(void)
