@@ -59,8 +59,8 @@ bool tree_is_intruder(const struct tree *t, size_t directory, const struct stat 
 /* Returns whom the shared lock file of a directory must admit, if `writers` can write the path. */
 struct writers tree_writers_of_lock_file(const struct tree *t, size_t directory, struct writers writers);
 
-/* Describes the locked file itself, with only its type, mode, owner, group, inode and links. Returns 1, 0 if the file is
- * absent or out of reach, or -errno. */
+/* Describes the locked file itself, with only its type, mode, owner, group, inode and links. Returns 1, 0 if the file
+ * is absent or out of reach, or -errno. */
 int tree_examine_file(const char *path, struct stat *ret);
 
 #endif
