@@ -15,7 +15,6 @@
 #define PAUSE_MAX_NS (2 * NS_PER_S)
 #define PAUSE_DOUBLINGS 12u
 #define QUIET_NS (3 * NS_PER_S)
-#define LAST_TRY_NS (500 * NS_PER_MS) /* so close to its deadline, an acquire yields to nobody */
 
 static_assert(PAXSHM_PERMITS_MAX <= RANGE_PERMITS_MAX, "each permit needs bytes of its own");
 
@@ -74,13 +73,14 @@ static struct range_request request_for(const struct paxshm_lock_handle *l, uint
 				       .permit = l->limit ? permit_number(l->file->second->token) : 0 };
 }
 
+/* An acquire yields only in the first half of its timeout, so that it does not time out at a free file. */
 static struct range_request request_of_acquire(const struct paxshm_lock_handle *l, const struct paxshm_acquire *how)
 {
 	struct range_request request = request_for(l, l->file->mode);
-	bool has_time = !how->deadline_ns || sys_now_ns() + LAST_TRY_NS < how->deadline_ns;
+	bool has_time = !how->deadline_ns || sys_now_ns() + turn_waited_ns(&l->file->turn) < how->deadline_ns;
 
 	request.turn = &l->file->turn;
-	request.may_yield = has_time && !(how->flags & PAXSHM_NOWAIT);
+	request.may_yield = has_time && !(how->flags & (PAXSHM_NOWAIT | FILE_HAS_WAITED));
 	return request;
 }
 

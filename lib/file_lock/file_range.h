@@ -14,6 +14,9 @@
  * that another service holds the file. */
 #define FILE_RANGE_REFUSALS 6u
 
+/* A flag of an acquire: the call has already waited for its turn, and yields to nobody. */
+#define FILE_HAS_WAITED (1u << 24)
+
 /* Takes the byte-range locks, if the file needs any, for a handle that has the file's keys. Returns 0, -EBUSY if
  * another service is in the way, or the error that ends the acquire. */
 int file_range_try(struct paxshm_lock_handle *l, const struct paxshm_acquire *how);

@@ -12,6 +12,7 @@
  */
 #include "lib/file/place.h"
 #include "lib/file_lock/file_sequence.h"
+#include "lib/file_lock/file_range.h"
 #include "lib/key/agent_grant.h"
 #include "lib/locks/lock.h"
 #include "lib/private.h"
@@ -224,8 +225,10 @@ static int acquire_all(struct wanted *all, size_t n, const struct paxshm_acquire
 		if (rc == 0 && !any_is_lost(all, n))
 			return 0;
 		undo_all(all, n);
-		if (rc == -EAGAIN || (rc == -ENETUNREACH && at && awaits_quorum))
+		if (rc == -EAGAIN || (rc == -ENETUNREACH && at && awaits_quorum)) {
 			rc = outwait(&all[at], &each, wait_limit);
+			each.flags |= FILE_HAS_WAITED;
+		}
 		if (rc)
 			*ret_failed = &all[at];
 		if (rc && how->flags & ACQUIRE_OUTWAITS_MISSING)

@@ -64,7 +64,7 @@ test_a_full_home_counts_as_no_home() {
 	cat /dev/zero >"$pools/filler" 2>/dev/null
 	exits 69 as $ada paxctl lock key -- true
 	prints 'No space left'
-	hold homeless as $ada paxctl lock --file ada/store/file
+	hold full-home as $ada paxctl lock --file ada/store/file
 	is_taken 'another job' as $ada paxctl job -- paxctl lock -n --file ada/store/file
 	hold plain as $ada paxctl job -- paxctl lock ada/store
 	exits 1 as $ada paxctl job -- paxctl lock -n ada/store -- true
@@ -74,7 +74,7 @@ test_a_full_home_counts_as_no_home() {
 	rm "$pools/filler"
 	exits 0 as $ada setsid -w paxctl lock key -- true
 	is_taken 'the pool' as $ada setsid -w paxctl lock -n --file ada/store/file
-	let_go homeless
+	let_go full-home
 }
 
 # The first user's umask must not keep the second out of the shared lock file.
@@ -178,11 +178,35 @@ test_container_in_a_colleagues_directory_is_refused_and_then_excluded() {
 	let_go outside
 }
 
+test_owner_who_binds_a_shared_directory_read_only_is_refused() {
+	install -d -o $ada -g $physics -m 2775 ada/shared
+	mkdir "$here/bound" && mount --bind ada/shared "$here/bound" && mount -o remount,bind,ro "$here/bound" || exit 1
+	exits 0 as $ada paxctl lock --file ada/shared/file -- true
+	exits 69 as $ada paxctl lock -n --shared --file "$here/bound/file" -- true
+	prints 'container sees only a part'
+	exits 0 as $ada touch ada/shared/.paxshm-locks
+	exits 0 as $ada paxctl lock -n --shared --file "$here/bound/file" -- true
+}
+
+# The writer waits for the first reader, who could be waiting for the second.
+test_readers_of_several_files_pass_a_waiting_colleague() {
+	hold long-reader as $ada paxctl lock --shared --file group/file
+	as $bob paxctl lock -w 60 --file group/file -- true &
+	local writer=$!
+	await grep -q "WRITE.*:$(stat -c %i group/.paxshm-locks) " /proc/locks
+	exits 0 as $ada paxctl lock -w 60 --shared --file group/file --also group/other -- true
+	let_go long-reader
+	wait $writer || fail 'the writer has not had its turn'
+}
+
 test_two_users_exclude_each_other_in_a_public_directory() {
 	install -d -m 1777 public
 	hold public as $ada paxctl lock --file public/job.lock
 	is_taken 'the second user' as $bob paxctl lock -n --file public/job.lock
 	let_go public
+	hold itself as $ada paxctl lock --file public
+	is_taken 'the directory itself' as $bob paxctl lock -n --file public
+	let_go itself
 }
 
 test_jobs_without_a_home_exclude_each_other_on_an_overlay() {

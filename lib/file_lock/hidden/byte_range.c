@@ -195,7 +195,10 @@ static int lock_range(struct byte_range *r, int fd)
 		return mark(r, fd);
 	int rc = r->purpose == BYTE_RANGE_TEST ? test(r, fd) : hold(r, fd);
 
-	r->has_waiters = rc == 0 && r->looks_for_waiters && has_marks(r, fd);
+	r->has_waiters = r->looks_for_waiters && has_marks(r, fd);
+	/* A writer could not enter beside the present readers, so it would gain nothing if this one yielded. */
+	if (r->has_waiters && rc == 0 && r->is_shared && is_locked(fd, F_WRLCK, start_of_span(r), SPAN_BYTES))
+		r->has_waiters = false;
 	return rc;
 }
 

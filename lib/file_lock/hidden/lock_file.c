@@ -172,7 +172,7 @@ static int take(struct range_hold *h, int fd, const struct range_request *reques
 
 	if (locked == -EBUSY)
 		return meet_holder(h, fd, request->turn, obstacle);
-	if (h->range.has_waiters)
+	if (has_range && h->range.has_waiters)
 		return wait_because(obstacle, YIELDED);
 	if (request->only_tests)
 		return take_holder_file(h, obstacle);

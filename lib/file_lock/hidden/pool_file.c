@@ -298,7 +298,9 @@ static bool may_meet_others(const struct tree *t, const struct lock_service *me)
 {
 	bool has_colleagues = !tree_is_private(t) && writers_include_others(t->writers);
 
-	return me->kind == SERVICE_JOB || has_colleagues || has_lock_file(t) || pool_file_find_owners(t);
+	if (me->kind == SERVICE_JOB || has_colleagues || tree_may_hide_lock_file(t))
+		return true;
+	return has_lock_file(t) || pool_file_find_owners(t);
 }
 
 /* Returns -EAGAIN after it has created a hidden file: only a later look shows whether another service did so too. The

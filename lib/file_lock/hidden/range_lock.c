@@ -49,7 +49,7 @@ static int begin_descent(struct descent *d)
 	if (rc || (rc = tree_examine_file(path, &d->of_file)) < 0)
 		return rc;
 	bool exists = rc;
-	bool is_directory = S_ISDIR(d->of_file.st_mode) && path[1] && !tree_is_public(&d->of_file);
+	bool is_directory = S_ISDIR(d->of_file.st_mode) && path[1];
 
 	d->writers = t->writers;
 	if (exists)
@@ -191,14 +191,6 @@ static size_t find_unaware_owner(const struct descent *d)
 	return can_write && !is_for_group ? pool_file_find_owners(&d->tree) : 0;
 }
 
-/* The holders outside may use a shared lock file above the mount point, and take one here only after it exists. */
-static bool may_hide_lock_file(const struct tree *t)
-{
-	if (!t->mount.is_part || t->first != t->mount.point_len || t->first == t->end || t->has_own_directory)
-		return false;
-	return t->of_first.st_uid != 0 && !tree_is_public(&t->of_first);
-}
-
 /* Checks a path without any shared lock file, before this holder creates one. Holders who are inside now would not
  * notice that file. */
 static int check_unseen_holders(const struct descent *d)
@@ -217,11 +209,12 @@ static int check_unseen_holders(const struct descent *d)
 			   can_create ? "run once" : "ask that user to run once");
 		return refuse(d, problem, "touch", directory);
 	}
-	if (may_hide_lock_file(t)) {
+	if (tree_may_hide_lock_file(t)) {
 		print_into(problem, sizeof(problem),
 			   "this container sees only a part of the file system, so other jobs do not exclude it "
 			   "yet%s " WHEN_IDLE ", %s",
-			   for_readers, t->top == t->first ? "run once" : "ask the directory's owner to run once");
+			   for_readers,
+			   t->top == t->first ? "run once" : "let somebody who can write that directory run once");
 		return refuse(d, problem, "touch", t->first);
 	}
 	return 0;
@@ -242,10 +235,8 @@ static int refuse_closed_file(const struct descent *d, bool must_write)
 			      "this user cannot create a holder file beside the shared lock file; " WHEN_IDLE
 			      ", ask the owner of that directory to run",
 			      "rm", d->closed);
-	print_into(
-		problem, sizeof(problem),
-		"this user cannot %s the shared lock file; ask its owner, user %u, to lock this file once, or to run",
-		must_write ? "write" : "read", (unsigned)st.st_uid);
+	print_into(problem, sizeof(problem), "this user cannot %s the shared lock file; ask its owner, user %u, to run",
+		   must_write ? "write" : "read", (unsigned)st.st_uid);
 	return refuse(d, problem, must_write ? "chmod a+rw" : "chmod a+r", d->closed);
 }
 

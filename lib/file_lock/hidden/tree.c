@@ -30,6 +30,16 @@ bool tree_is_private(const struct tree *t)
 	return t->seal && t->seal_owner == geteuid();
 }
 
+/* A user with a directory on the path is exempt if that user is alone, or can create a shared lock file there. */
+bool tree_may_hide_lock_file(const struct tree *t)
+{
+	bool is_bound = t->mount.is_part && t->first == t->mount.point_len && t->first < t->end;
+
+	if (!is_bound || t->of_first.st_uid == 0 || tree_is_public(&t->of_first))
+		return false;
+	return !t->has_own_directory || (!t->top && t->has_shared_directory && !tree_is_private(t));
+}
+
 char *tree_directory(const struct tree *t, size_t directory, char ret[HIDDEN_PATH_BYTES])
 {
 	snprintf(ret, HIDDEN_PATH_BYTES, "%.*s/", (int)directory, t->path);
@@ -140,6 +150,7 @@ static int add_directory(struct tree *t, const char *directory, const struct sta
 	if (t->end == t->first)
 		t->of_first = *st;
 	t->of_last = *st;
+	t->has_shared_directory |= writers_include_others(writers) && !tree_is_public(st);
 	t->has_own_directory |= st->st_uid == geteuid();
 	return 0;
 }

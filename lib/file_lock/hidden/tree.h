@@ -33,6 +33,7 @@ struct tree {
 
 	struct writers writers; /* of the top and the directories below it, except public ones */
 	bool has_own_directory;
+	bool has_shared_directory; /* others can write one that is not public, even above the top */
 };
 
 /* `path` is resolved. Returns 0, or an error that hides a directory. */
@@ -45,6 +46,9 @@ bool tree_is_public_top(const struct tree *t, size_t directory);
 
 /* Returns whether no other user can reach the file. */
 bool tree_is_private(const struct tree *t);
+
+/* Returns whether the mount binds a part of a tree, above which other users may have their shared lock file. */
+bool tree_may_hide_lock_file(const struct tree *t);
 
 /* Returns `ret`, with the path of a directory. */
 char *tree_directory(const struct tree *t, size_t directory, char ret[HIDDEN_PATH_BYTES]);

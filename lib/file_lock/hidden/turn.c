@@ -18,7 +18,7 @@ uint64_t turn_waited_ns(const struct turn *turn)
 
 bool turn_yields(const struct turn *turn)
 {
-	return !turn->has_met_holder && turn_waited_ns(turn) < YIELD_NS;
+	return !turn->process && turn_waited_ns(turn) < YIELD_NS;
 }
 
 void turn_count_refusal(struct turn *turn)
@@ -62,7 +62,7 @@ void turn_meet_holder(struct turn *turn, const struct byte_range *range, const c
 		turn->phase_ns = now_ns;
 	} else if (turn->process) {
 		renew_mark(turn, range, path);
-	} else if (now_ns - turn->phase_ns >= UNMARKED_NS) {
+	} else if (now_ns - turn->phase_ns >= UNMARKED_NS && !range->has_waiters) {
 		renew_mark(turn, range, path);
 		turn->phase_ns = now_ns;
 	}

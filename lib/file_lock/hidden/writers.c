@@ -6,8 +6,8 @@
 #include "lib/file_lock/hidden/acl.h"
 
 static const mode_t modes[] = {
-	[WRITERS_SECRET] = 0600, [WRITERS_USER] = 0644, [WRITERS_PRIVATE_GROUP] = 0664,
-	[WRITERS_GROUP] = 0664,  [WRITERS_ALL] = 0666,
+	[WRITERS_SECRET] = 0600,      [WRITERS_USER] = 0644,  [WRITERS_PRIVATE_GROUP] = 0664,
+	[WRITERS_OTHER_OWNER] = 0666, [WRITERS_GROUP] = 0664, [WRITERS_ALL] = 0666,
 };
 
 static bool is_private_group(gid_t group)
@@ -15,7 +15,6 @@ static bool is_private_group(gid_t group)
 	return group == getegid() && group == geteuid();
 }
 
-/* The owner of a file that a group can write is taken to be one of its members. */
 struct writers writers_of(const char *path, const struct stat *st, enum mount_kind kind)
 {
 	bool is_own = st->st_uid == geteuid();
@@ -23,7 +22,7 @@ struct writers writers_of(const char *path, const struct stat *st, enum mount_ki
 	if (st->st_mode & S_IWOTH || acl_named_rights(path, st->st_mode, kind) & S_IWOTH)
 		return (struct writers){ .kind = WRITERS_ALL };
 	if (!(st->st_mode & S_IWGRP))
-		return (struct writers){ .kind = is_own ? WRITERS_USER : WRITERS_ALL };
+		return (struct writers){ .kind = is_own ? WRITERS_USER : WRITERS_OTHER_OWNER };
 	if (is_private_group(st->st_gid))
 		return (struct writers){ .kind = is_own ? WRITERS_PRIVATE_GROUP : WRITERS_ALL };
 	return (struct writers){ .kind = WRITERS_GROUP, .group = st->st_gid };

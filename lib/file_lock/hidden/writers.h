@@ -16,6 +16,7 @@ enum writers_kind {
 	WRITERS_SECRET,        /* only this user, and nobody else needs to read the shared lock file */
 	WRITERS_USER,          /* only this user */
 	WRITERS_PRIVATE_GROUP, /* the group with this user's own number, which is taken to have no other member */
+	WRITERS_OTHER_OWNER,   /* another user, who is taken to be in the group if the path has one */
 	WRITERS_GROUP,
 	WRITERS_ALL, /* no single group describes them */
 };
@@ -31,7 +32,7 @@ struct writers writers_join(struct writers a, struct writers b);
 
 static inline bool writers_include_others(struct writers w)
 {
-	return w.kind >= WRITERS_GROUP;
+	return w.kind >= WRITERS_OTHER_OWNER;
 }
 
 /* Returns whether a file lets them all write it, and all others read it. */

@@ -208,15 +208,21 @@ Test(range_lock, a_writer_that_becomes_a_reader_admits_only_readers)
 
 Test(range_lock, a_newcomer_yields_to_a_waiter_until_its_mark_expires)
 {
-	struct turn waiter = { 0 }, newcomer = { 0 };
+	struct turn waiter = { 0 }, newcomer = { 0 }, latecomer = { 0 };
 	struct range_request waits = { below_top("a/b/f"), { SERVICE_POOL, 2, 0, "" }, .turn = &waiter };
 	struct range_request comes = { waits.path, { SERVICE_POOL, 1, 0, "" }, .turn = &newcomer, .may_yield = true };
+	struct range_request third = { waits.path, { SERVICE_POOL, 3, 0, "" }, .turn = &latecomer, .may_yield = true };
 
 	cr_assert_eq(acquire(0, 1, WRITE), 0);
 	while (!waiter.process) {
 		cr_assert_eq(range_lock_acquire(&waits, &locks[1], &obstacle), -EBUSY);
 		waiter.phase_ns -= NS_PER_S;
 	}
+	for (int i = 0; i < 3; i++) {
+		cr_assert_eq(range_lock_acquire(&third, &locks[2], &obstacle), -EBUSY);
+		latecomer.phase_ns -= NS_PER_S;
+	}
+	cr_expect_eq(latecomer.process, 0, "it competes with the earlier waiter");
 	release(0);
 	cr_expect_eq(range_lock_acquire(&comes, &locks[0], &obstacle), -EBUSY);
 	stamp_of_turn(1, WRITE); /* A try does not yield. */
