@@ -52,7 +52,7 @@ static int update_need(const struct paxshm_lock_handle *l)
 		return 0;
 	int rc = decide(l->session, x->path, period);
 
-	if (rc == RANGE_NEEDLESS && pool_file_misses(x->path))
+	if (rc == RANGE_NEEDLESS && pool_file_misses(x->path, l->session->files.user))
 		rc = RANGE_NEEDED;
 	if (rc < 0)
 		return rc;

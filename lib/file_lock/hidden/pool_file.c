@@ -145,7 +145,7 @@ static int pass_other(const struct tree *t, size_t directory, const struct lock_
 	char path[HIDDEN_PATH_BYTES];
 	struct pool_file other;
 	struct stat st;
-	int rc = read_pool_file(tree_hidden_path(t, directory, POOL_FILE, path), geteuid(), &other);
+	int rc = read_pool_file(tree_hidden_path(t, directory, POOL_FILE, path), t->user, &other);
 
 	if (rc)
 		return hidden_file_is_out_of_reach(rc) ? 0 : rc;
@@ -182,7 +182,7 @@ size_t pool_file_find_owners(const struct tree *t)
 	struct pool_file found;
 	struct stat st;
 
-	if (t->of_last.st_uid == geteuid())
+	if (t->of_last.st_uid == t->user)
 		return 0;
 	for (size_t at = t->first; at < t->end; at = tree_next(t, at)) {
 		if (read_pool_file(tree_hidden_path(t, at, POOL_FILE, path), t->of_last.st_uid, &found))
@@ -231,7 +231,7 @@ static bool is_in_public_directory(const char *path)
 	return tree_find(path, &t) < 0 || !tree_is_private(&t);
 }
 
-bool pool_file_misses(const char *path)
+bool pool_file_misses(const char *path, uid_t user)
 {
 	char inside[HIDDEN_PATH_BYTES];
 	struct stat st;
@@ -245,7 +245,7 @@ bool pool_file_misses(const char *path)
 	snprintf(inside, sizeof(inside), "%s/" SHARED_LOCK_FILE, path);
 	if (S_ISDIR(st.st_mode) && hidden_file_exists(inside))
 		return true;
-	if (!writers_include_others(writers_of(path, &st, place_find_mount(path).kind)))
+	if (!writers_include_others(writers_of(path, &st, place_find_mount(path).kind, user)))
 		return false;
 	return tree_find(path, &t) < 0 || !tree_is_private(&t);
 }
@@ -279,7 +279,7 @@ static int name_service(const struct tree *t, const struct lock_service *me)
 	struct writers only_this_user = { .kind = WRITERS_USER };
 	char path[HIDDEN_PATH_BYTES];
 	struct pool_file found;
-	int rc = read_pool_file(tree_hidden_path(t, t->top, POOL_FILE, path), geteuid(), &found);
+	int rc = read_pool_file(tree_hidden_path(t, t->top, POOL_FILE, path), t->user, &found);
 	bool is_own = rc == 0 && found.service.id == me->id;
 
 	if (is_own && !is_outdated(t, &found))

@@ -31,7 +31,7 @@ int pool_file_decide(const char *path, const struct lock_service *service, char 
 
 /* Returns whether the file itself needs byte-range locks although its directory does not, or true after an error. For
  * most files, it makes one system call. */
-bool pool_file_misses(const char *path);
+bool pool_file_misses(const char *path, uid_t user);
 
 /* Returns the directory with a pool file of the user who owns the tree's last directory, or 0 if there is none or that
  * is this user. */

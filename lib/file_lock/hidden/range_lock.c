@@ -53,7 +53,7 @@ static int begin_descent(struct descent *d)
 
 	d->writers = t->writers;
 	if (exists)
-		d->writers = writers_join(d->writers, writers_of(path, &d->of_file, t->mount.kind));
+		d->writers = writers_join(d->writers, writers_of(path, &d->of_file, t->mount.kind, t->user));
 	d->end = is_directory ? t->end + 1 : t->end;
 	return 0;
 }
@@ -157,7 +157,8 @@ static int create_highest(struct descent *d)
 		rc = create_in(d, at);
 	if (rc || d->served || d->end == t->end || tree_is_private(t))
 		return rc;
-	return writers_include_others(writers_of(t->path, &d->of_file, t->mount.kind)) ? create_in(d, t->end) : 0;
+	return writers_include_others(writers_of(t->path, &d->of_file, t->mount.kind, t->user)) ? create_in(d, t->end)
+												: 0;
 }
 
 /* A file in a checkout may be deleted with it, so colleagues prefer one at the top. A lone user does not, because that

@@ -27,7 +27,7 @@ bool tree_is_public_top(const struct tree *t, size_t directory)
 
 bool tree_is_private(const struct tree *t)
 {
-	return t->seal && t->seal_owner == geteuid();
+	return t->seal && t->seal_owner == t->user;
 }
 
 /* A user with a directory on the path is exempt if that user is alone, or can create a shared lock file there. */
@@ -107,6 +107,7 @@ static void begin_below(struct tree *t)
 {
 	*t = (struct tree){ .path = t->path,
 			    .mount = t->mount,
+			    .user = t->user,
 			    .first = tree_next(t, t->end),
 			    .end = t->end,
 			    .writers.kind = WRITERS_USER };
@@ -124,7 +125,7 @@ static bool would_be_better_top(const struct tree *t, struct writers writers)
 {
 	if (!t->top)
 		return true;
-	bool top_is_roots_alone = geteuid() == 0 && !writers_include_others(t->writers) && !tree_is_public(&t->of_top);
+	bool top_is_roots_alone = t->user == 0 && !writers_include_others(t->writers) && !tree_is_public(&t->of_top);
 
 	return top_is_roots_alone && writers_include_others(writers) && !tree_is_private(t);
 }
@@ -135,7 +136,7 @@ static int add_directory(struct tree *t, const char *directory, const struct sta
 		t->seal = t->end;
 		t->seal_owner = st->st_uid;
 	}
-	struct writers writers = writers_of(directory, st, t->mount.kind);
+	struct writers writers = writers_of(directory, st, t->mount.kind, t->user);
 
 	if (would_be_better_top(t, writers)) {
 		if (access(directory, W_OK) == 0) {
@@ -151,14 +152,16 @@ static int add_directory(struct tree *t, const char *directory, const struct sta
 		t->of_first = *st;
 	t->of_last = *st;
 	t->has_shared_directory |= writers_include_others(writers) && !tree_is_public(st);
-	t->has_own_directory |= st->st_uid == geteuid();
+	t->has_own_directory |= st->st_uid == t->user;
 	return 0;
 }
 
 int tree_find(const char *path, struct tree *ret)
 {
 	struct mount mount = place_find_mount(path);
-	struct tree t = { .path = path, .mount = mount, .first = mount.point_len, .writers.kind = WRITERS_USER };
+	struct tree t = {
+		.path = path, .mount = mount, .user = geteuid(), .first = mount.point_len, .writers.kind = WRITERS_USER
+	};
 	char directory[HIDDEN_PATH_BYTES];
 	struct stat st;
 	int rc = 0;

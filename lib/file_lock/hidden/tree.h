@@ -22,6 +22,7 @@
 struct tree {
 	const char *path;
 	struct mount mount;
+	uid_t user;        /* the effective one of this process */
 	size_t first, end; /* the directories are: for (at = first; at < end; at = tree_next(tree, at)) */
 
 	size_t top; /* the highest that this user can write, but root prefers one that others can; 0: none */

@@ -2,8 +2,8 @@
 /*
  * turn: lets lock services take turns at a file. A service hands its lock over at once, while the others can only
  * poll, so they would never find the file free. A waiter that has polled for 0.2 s therefore leaves a mark in the
- * shared lock file. While there are marks, a newcomer yields: it neither takes the file nor leaves a mark of its own. It
- * does so only until the slowest waiter has had time for its next poll.
+ * shared lock file. While there are marks, a newcomer yields: it neither takes the file nor leaves a mark of its own.
+ * It does so only until the slowest waiter has had time for its next poll.
  *
  * Marks grant nothing, so a wrong or missing one costs only time. Without byte-range locks, there are none.
  *

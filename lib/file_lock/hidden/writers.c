@@ -15,9 +15,9 @@ static bool is_private_group(gid_t group)
 	return group == getegid() && group == geteuid();
 }
 
-struct writers writers_of(const char *path, const struct stat *st, enum mount_kind kind)
+struct writers writers_of(const char *path, const struct stat *st, enum mount_kind kind, uid_t user)
 {
-	bool is_own = st->st_uid == geteuid();
+	bool is_own = st->st_uid == user;
 
 	if (st->st_mode & S_IWOTH || acl_named_rights(path, st->st_mode, kind) & S_IWOTH)
 		return (struct writers){ .kind = WRITERS_ALL };

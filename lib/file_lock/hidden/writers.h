@@ -27,7 +27,7 @@ struct writers {
 };
 
 /* `st` describes the file or directory at `path`. Only its mode, owner and group are read. */
-struct writers writers_of(const char *path, const struct stat *st, enum mount_kind kind);
+struct writers writers_of(const char *path, const struct stat *st, enum mount_kind kind, uid_t user);
 struct writers writers_join(struct writers a, struct writers b);
 
 static inline bool writers_include_others(struct writers w)

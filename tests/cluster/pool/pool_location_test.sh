@@ -8,6 +8,7 @@
 
 lock='paxctl lock k -- true'
 mount --bind "$work" "$work" # make $work a mount point: jobs create no pool on a container's root mount
+mkdir -m 1777 "$work/lustre" && mount --bind "$work/lustre" "$work/lustre" # no pool file can lie above its entries
 nodes n1 n2
 
 # Builds a library, preloaded through $shared, that reports every file system as NFS and reads the mounts from /mounts.
@@ -91,7 +92,7 @@ test_a_batch_job_with_a_local_home_locks_files_without_a_pool() {
 
 # No hidden file can lie above a file in a public sticky directory.
 test_a_local_default_pool_refuses_unmarked_files_of_the_network() {
-	(use_home "$work/local") && mkdir -m 1777 "$work/lustre"
+	(use_home "$work/local")
 	works HOME="$work/local" $shared ONLY_LUSTRE=1 paxctl lock "$work/file" true
 	declines 'other machines' HOME="$work/local" $shared ONLY_LUSTRE=1 paxctl lock "$work/lustre/new" true
 }

@@ -46,7 +46,7 @@ int pool_file_decide(const char *path, const struct lock_service *service, char 
 	return (void)path, (void)service, RANGE_NEEDLESS;
 }
 
-bool pool_file_misses(const char *)
+bool pool_file_misses(const char *, uid_t)
 {
 	return false;
 }

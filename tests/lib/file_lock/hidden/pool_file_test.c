@@ -203,14 +203,14 @@ Test(pool_file, a_job_without_a_home_needs_byte_range_locks)
 Test(pool_file, a_file_that_others_can_write_or_create_needs_byte_range_locks_unless_it_is_sealed)
 {
 	cr_assert(shell("touch a/b/f && chmod 644 a/b/f"));
-	cr_expect_not(pool_file_misses(below_top("a/b/f")));
-	cr_expect_not(pool_file_misses(below_top("a/b/new")));
+	cr_expect_not(pool_file_misses(below_top("a/b/f"), geteuid()));
+	cr_expect_not(pool_file_misses(below_top("a/b/new"), geteuid()));
 	cr_assert(shell("chmod 666 a/b/f && chmod 1777 a/b"));
-	cr_expect(pool_file_misses(below_top("a/b/f")));
-	cr_expect(pool_file_misses(below_top("a/b/new")));
+	cr_expect(pool_file_misses(below_top("a/b/f"), geteuid()));
+	cr_expect(pool_file_misses(below_top("a/b/new"), geteuid()));
 	cr_assert(shell("chmod 700 a"));
-	cr_expect_not(pool_file_misses(below_top("a/b/f")));
-	cr_expect_not(pool_file_misses(below_top("a/b/new")));
+	cr_expect_not(pool_file_misses(below_top("a/b/f"), geteuid()));
+	cr_expect_not(pool_file_misses(below_top("a/b/new"), geteuid()));
 }
 
 /* 0.15.0 wrote this. */
