@@ -42,8 +42,10 @@ for version in $NFS; do
 	echo "NFS $version"
 	[ "$version" = 3 ] && source=login:$export || source=login:/
 	everywhere mount -t nfs -o "vers=$version" $source "$NODES_HOME"
+	# Wait for the end of the server's grace period, during which a pool would turn to holder files for good.
+	flock --shared "$NODES_HOME/.local/bin/paxctl" true
 	if [ -n "$INSIDE" ]; then
-		PATH=$PATH:$NODES_HOME/.local/bin bash -c "$INSIDE" || status=1
+		PATH=$PATH:$NODES_HOME/.local/bin:$OUTER_PATH bash -c "$INSIDE" || status=1
 	else
 		tests/nfs/cases.sh "$version" || status=1
 	fi

@@ -11,7 +11,7 @@ NFS=${NFS:-3 4.2}
 subject=NFS work=$BUILD-nfs/${NFS// /+} TEST_TIMEOUT=${TEST_TIMEOUT:-14400}
 
 needs_packages rpc.nfsd:nfs-kernel-server mount.nfs:nfs-common rpcbind:rpcbind mkfs.ext4:e2fsprogs mkfs.xfs:xfsprogs slurmd:slurmd \
-	mpicc:libopenmpi-dev "${CXX:=g++}:g++" "${FC:=gfortran}:gfortran"
+	setfacl:acl mpicc:libopenmpi-dev "${CXX:=g++}:g++" "${FC:=gfortran}:gfortran"
 /usr/bin/python3 -c 'import pip, filelock, h5py' 2>/dev/null || skip_guest 'no pip, filelock or h5py (scripts/deps nfs)'
 modules='virtio_pci 9pnet_virtio 9p overlay bridge veth brd crc32c_generic ext4 xfs nfsd nfsv3 nfsv4'
 prepare_guest $modules
@@ -25,7 +25,8 @@ install "$top/tests/nfs/locked.py" usr/bin/locked-python
 cp "$(ls -t "$BUILD"/dist/*.whl | head -n 1)" usr
 
 {
-	printf 'export %s=%q\n' BUILD "$BUILD" NFS "$NFS" CASE "${CASE:-}" TASKS "${TASKS:-}" INSIDE "${INSIDE:-}"
+	printf 'export %s=%q\n' BUILD "$BUILD" NFS "$NFS" CASE "${CASE:-}" TASKS "${TASKS:-}" INSIDE "${INSIDE:-}" \
+		OUTER_PATH "$PATH"
 	printf 'cd %q && tests/jobs/nodes -k %q -l -- tests/nfs/cluster.sh\n' "$top" "$BUILD-nfs"
 } >root/start
 
