@@ -15,9 +15,11 @@
 #include <exception>
 #include <initializer_list>
 #include <mutex>
+#include <optional>
 #include <set>
 #include <shared_mutex>
 #include <utility>
+#include <vector>
 
 #include <paxshm_session.hpp>
 
@@ -461,6 +463,12 @@ private:
 // What call_once() does with the output of an unfinished attempt: paxshm_once(3).
 enum class once_mode : std::uint32_t { clean = PAXSHM_ONCE_CLEAN, resume = PAXSHM_ONCE_RESUME };
 
+// What an output is made from. The work is repeated if one of these files or directories, or the text, has changed.
+struct inputs {
+	std::vector<std::string> paths;
+	std::optional<std::string> stamp = std::nullopt;
+};
+
 namespace detail
 {
 
@@ -481,15 +489,23 @@ public:
 	}
 
 	// Returns 1 if the work is needed, 0 if it is done, and a negative errno if another caller is still at work.
-	int begin(once_mode mode, seconds timeout)
+	int begin(const inputs &from, once_mode mode, seconds timeout)
 	{
 		paxshm_acquire how = session_.options(PAXSHM_EX, timeout);
+		std::vector<const char *> paths(from.paths.size());
+
+		std::transform(from.paths.begin(), from.paths.end(), paths.begin(),
+			       [](const std::string &path) { return path.c_str(); });
+		const paxshm_inputs sources = { sizeof(sources), static_cast<std::uint32_t>(paths.size()), paths.data(),
+						from.stamp ? from.stamp->c_str() : nullptr };
 
 		how.flags |= static_cast<std::uint32_t>(mode);
 		const int rc = session_.run(how, [&](paxshm_session *s) {
-			return paxshm_once_begin(s, marker_.c_str(), &how, nullptr, &once_);
+			return paxshm_once_begin_from(s, marker_.c_str(), &sources, &how, nullptr, &once_);
 		});
 
+		if (rc == -ENOENT && !paths.empty())
+			fail_for_file(rc, "find an input of", marker_);
 		if (rc == -EACCES || rc == -EROFS || rc == -EDQUOT)
 			fail_for_file(rc, "create the marker", marker_);
 		if (rc < 0 && !is_not_free(rc, how))
@@ -501,7 +517,7 @@ public:
 	{
 		const int rc = paxshm_once_end(std::exchange(once_, nullptr), 1);
 
-		if (rc == -ESTALE || rc == -ENETUNREACH)
+		if (rc == -ESTALE || rc == -ENETUNREACH || rc == -ETXTBSY)
 			session_.fail(rc, "rely on", key_);
 		if (rc < 0)
 			fail_for_file(rc, "create the marker", marker_);
@@ -518,17 +534,31 @@ private:
 // Like std::call_once(), with a file as the flag: calls work() unless it is done. work() may create `marker`; otherwise
 // an empty file is created. Other callers wait meanwhile. Returns false if one of them is still at work at the timeout.
 template <class Work>
-bool call_once(const std::string &marker, once_mode mode, Work &&work, seconds timeout = forever,
+bool call_once(const std::string &marker, const inputs &from, once_mode mode, Work &&work, seconds timeout = forever,
 	       session in = session())
 {
 	detail::once once(marker, in);
-	const int needed = once.begin(mode, timeout);
+	const int needed = once.begin(from, mode, timeout);
 
 	if (needed > 0) {
 		std::forward<Work>(work)();
 		once.finish();
 	}
 	return needed >= 0;
+}
+
+template <class Work>
+bool call_once(const std::string &marker, const inputs &from, Work &&work, seconds timeout = forever,
+	       session in = session())
+{
+	return paxshm::call_once(marker, from, once_mode{}, std::forward<Work>(work), timeout, in);
+}
+
+template <class Work>
+bool call_once(const std::string &marker, once_mode mode, Work &&work, seconds timeout = forever,
+	       session in = session())
+{
+	return paxshm::call_once(marker, inputs{}, mode, std::forward<Work>(work), timeout, in);
 }
 
 template <class Work>

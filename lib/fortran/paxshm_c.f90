@@ -32,6 +32,7 @@ module paxshm_c
 
   ! Values of ierr: Linux's errno, negated.
   integer, parameter :: PAXSHM_EPERM = -1
+  integer, parameter :: PAXSHM_ENOENT = -2
   integer, parameter :: PAXSHM_ESRCH = -3
   integer, parameter :: PAXSHM_EBADF = -9
   integer, parameter :: PAXSHM_EAGAIN = -11
@@ -40,6 +41,7 @@ module paxshm_c
   integer, parameter :: PAXSHM_EEXIST = -17
   integer, parameter :: PAXSHM_ENOTEMPTY = -39
   integer, parameter :: PAXSHM_EINVAL = -22
+  integer, parameter :: PAXSHM_ETXTBSY = -26
   integer, parameter :: PAXSHM_ENOSPC = -28
   integer, parameter :: PAXSHM_EROFS = -30
   integer, parameter :: PAXSHM_EDQUOT = -122
@@ -62,6 +64,12 @@ module paxshm_c
 
   type :: paxshm_session
     type(c_ptr) :: handle = c_null_ptr ! the paxshm_session * of C
+  end type
+
+  ! A struct_inputs points to these.
+  type :: input_strings
+    character(kind=c_char), allocatable :: text(:) ! all strings, each with its NUL
+    type(c_ptr), allocatable :: paths(:)
   end type
 
   ! struct_NAME is struct paxshm_NAME.
@@ -105,6 +113,13 @@ module paxshm_c
     integer(c_int64_t) :: token
     type(struct_who) :: holder
     integer(c_int64_t) :: stamp_ns(4)
+  end type
+
+  type, bind(c) :: struct_inputs
+    integer(c_int32_t) :: size = 0
+    integer(c_int32_t) :: n_paths = 0
+    type(c_ptr) :: paths = c_null_ptr
+    type(c_ptr) :: stamp = c_null_ptr
   end type
 
   type, bind(c) :: struct_deadlock_member
@@ -281,10 +296,11 @@ module paxshm_c
       character(kind=c_char), intent(inout) :: key(*)
     end function
 
-    integer(c_int) function c_once_begin(s, path, how, grant, once) bind(c, name='paxshm_once_begin')
+    integer(c_int) function c_once_begin(s, path, from, how, grant, once) bind(c, name='paxshm_once_begin_from')
       import
       type(c_ptr), value :: s, grant
       character(kind=c_char), intent(in) :: path(*)
+      type(struct_inputs), intent(in) :: from
       type(struct_acquire), intent(in) :: how
       type(c_ptr), intent(inout) :: once
     end function
@@ -545,6 +561,43 @@ contains
     if (rc >= 0) return
     call copy_string(c_open_reason(), reason)
     call fail(rc, reason, ierr, errmsg)
+  end subroutine
+
+  ! Fills in `from`, which is valid as long as `strings` is.
+  recursive subroutine describe_inputs(paths, stamp, strings, from)
+    character(*), intent(in), optional :: paths(:), stamp
+    type(input_strings), intent(out), target :: strings
+    type(struct_inputs), intent(out) :: from
+    integer :: i, bytes, used
+
+    from%size = int(storage_size(from) / 8, c_int32_t)
+    bytes = 0
+    if (present(paths)) then
+      from%n_paths = size(paths)
+      bytes = size(paths) * (len(paths) + 1)
+    end if
+    if (present(stamp)) bytes = bytes + len(stamp) + 1
+    allocate (strings%text(bytes), strings%paths(from%n_paths))
+    used = 0
+    do i = 1, from%n_paths
+      call append_string(paths(i), strings%text, used, strings%paths(i))
+    end do
+    if (from%n_paths > 0) from%paths = c_loc(strings%paths(1))
+    if (present(stamp)) call append_string(stamp, strings%text, used, from%stamp)
+  end subroutine
+
+  ! Copies a string, as one of C, behind the `used` bytes of `text`.
+  recursive subroutine append_string(string, text, used, address)
+    character(*), intent(in) :: string
+    character(kind=c_char), intent(inout), target :: text(:)
+    integer, intent(inout) :: used
+    type(c_ptr), intent(out) :: address
+    integer :: bytes
+
+    bytes = len_trim(string) + 1
+    text(used + 1:used + bytes) = transfer(trim(string)//c_null_char, text, bytes)
+    address = c_loc(text(used + 1))
+    used = used + bytes
   end subroutine
 
   ! Reports the result of a procedure whose errors are those of the file system.

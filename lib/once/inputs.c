@@ -42,7 +42,8 @@ int inputs_init(struct inputs *in, const struct paxshm_inputs *from)
 	if (from->size < sizeof(*from) || (from->n_paths && !from->paths) || (from->stamp && !*from->stamp))
 		return -EINVAL;
 	if (from->stamp)
-		in->of_text = (struct once_stamp){ .is_set = true, .hash = hash_bytes(1, from->stamp, strlen(from->stamp)) };
+		in->of_text =
+			(struct once_stamp){ .is_set = true, .hash = hash_bytes(1, from->stamp, strlen(from->stamp)) };
 	if (from->n_paths && !(in->paths = calloc(from->n_paths, sizeof(*in->paths))))
 		return -ENOMEM;
 	for (unsigned i = 0; rc == 0 && i < from->n_paths; i++)

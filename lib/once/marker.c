@@ -97,7 +97,8 @@ static void age(const char *directory, const char *marker)
 		if (entry->fts_info == FTS_F && time_is_before(entry->fts_statp->st_mtim, oldest))
 			oldest = entry->fts_statp->st_mtim;
 	fts_close(walk);
-	(void)utimensat(AT_FDCWD, marker, (struct timespec[]){ { .tv_nsec = UTIME_OMIT }, oldest }, AT_SYMLINK_NOFOLLOW);
+	(void)utimensat(AT_FDCWD, marker, (struct timespec[]){ { .tv_nsec = UTIME_OMIT }, oldest },
+			AT_SYMLINK_NOFOLLOW);
 }
 
 /* A marker that exists may have another stamp. It is replaced in one step, because callers without the lock refuse a

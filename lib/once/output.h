@@ -8,10 +8,10 @@
 #include "lib/once/terms.h"
 
 struct output {
-	char path[PATH_MAX];  /* It is resolved, so that it means the same file after a chdir(). */
-	char given[PATH_MAX]; /* This is the path that output_resolve() got, which may be a link. */
-	struct stat seen;     /* The file was so before its directories were refreshed; zeros if it was absent. */
-	struct once_stamp stamp;   /* The finished output has this stamp, after a look that has wanted one. */
+	char path[PATH_MAX];     /* It is resolved, so that it means the same file after a chdir(). */
+	char given[PATH_MAX];    /* This is the path that output_resolve() got, which may be a link. */
+	struct stat seen;        /* The file was so before its directories were refreshed; zeros if it was absent. */
+	struct once_stamp stamp; /* The finished output has this stamp, after a look that has wanted one. */
 };
 
 /* Returns as path_resolve_now(). -EISDIR: only a directory can have this path, such as "done/" or "done/.". */

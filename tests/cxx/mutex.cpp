@@ -391,6 +391,13 @@ void work_is_done_once(paxshm_session *remote)
 	THROWS(ENOENT, "output", paxshm::call_once("output", paxshm::once_mode::clean, [] {}));
 	CHECK(paxshm::call_once("output", paxshm::once_mode::resume, [&] { runs++; }) && runs == 2);
 	CHECK(paxshm::call_once("output", std::abort));
+
+	const paxshm::inputs first{ { "output" }, "first" };
+
+	CHECK(paxshm::call_once("made", first, [&] { runs++; }) && paxshm::call_once("made", first, std::abort));
+	CHECK(paxshm::call_once("made", { { "output" } }, paxshm::once_mode::resume, [&] { runs++; }) && runs == 4);
+	THROWS(ETXTBSY, "an input has changed", paxshm::call_once("made", first, [] { unlink("output"); }));
+	THROWS(ENOENT, "find an input", paxshm::call_once("made", first, std::abort));
 }
 
 void a_condition_variable_releases_the_lock()

@@ -347,6 +347,37 @@ test_killed_holder_frees_the_file_for_another_user() {
 	prints_only 'died: '
 } 2>/dev/null
 
+# build USER [STAMP]
+build() { exits 0 as "$1" paxctl once ${2:+--stamp "$2"} table -c "umask 022; echo $* >table"; }
+
+test_two_users_share_the_stamps_of_once() {
+	cd group && chmod g-s . && umask 077 || exit 1
+	build $ada 1
+	[ "$(stat -c '%a %g' .paxshm-once)" = "770 $physics" ] || fail "the store differs from its parent: $(ls -lA)"
+	exits 0 as $bob paxctl once --stamp 1 table -- false
+	exits 0 as $bob tar cf "$here/$bob/archive" .paxshm-once
+
+	chmod g-w .paxshm-once # as if the directory had been opened to the group later
+	build $bob 2
+	exits 0 as $ada paxctl once --stamp 2 table -- false
+	rm table
+	build $bob
+	build $ada 1
+	[ "$(cat table)" = "$ada 1" ] || fail 'a stamp that the colleague cannot erase counts for the next output'
+}
+
+# A directory that only its owner can write cannot be moved into the store.
+test_a_colleagues_directory_is_rebuilt_or_taken_over() {
+	cd group || exit 1
+	exits 0 as $ada paxctl once --stamp 1 tree -c 'mkdir tree; echo old >tree/a'
+	exits 3 as $bob paxctl once --stamp 2 tree -c 'mkdir tree; exit 3'
+	exits 0 as $ada paxctl once --stamp 1 tree -- false
+	exits 0 as $bob paxctl once --stamp 2 tree -- mkdir tree
+	exits 3 as $ada paxctl once half -c 'mkdir half; echo 1 >half/a; exit 3'
+	exits 0 as $bob paxctl once half -- mkdir half
+	[ -z "$(find tree half -name a)" ] || fail "an earlier file counts as new: $(ls -AR)"
+}
+
 test_group_fills_its_cache_once() {
 	local first second
 	cd ada || exit 1

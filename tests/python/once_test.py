@@ -2,8 +2,8 @@
 """Tests once(). failure_test.py covers a lost lock, and interrupt_test.py covers Ctrl-C."""
 
 import contextlib
-import errno
 import os
+import pathlib
 import subprocess
 import time
 
@@ -110,18 +110,28 @@ if not child:
         os.utime(self.path + "/.paxshm-done", (0, 0))
         self.assertRaisesRegex(IsADirectoryError, "emptied", self.is_needed)
 
-    def test_the_output_of_a_long_attempt_needs_a_flag(self):
+    def test_partial_output_returns_if_the_next_block_creates_none(self):
         with self.assertRaises(KeyError), paxshm.once(self.path) as _:
-            os.makedirs(self.path)
-            os.utime(self.path, (0, time.time() + 3600))
+            os.makedirs(self.path + "/half")
             raise KeyError
-        with self.assertRaisesRegex(OSError, "resume or clean") as caught:
-            self.is_needed()
-        self.assertEqual((caught.exception.errno, caught.exception.filename), (errno.ENOTEMPTY, self.path))
+        self.assertRaises(FileNotFoundError, self.is_needed)
         self.assert_free()
-        self.assertRaises(FileNotFoundError, self.is_needed, clean=True)
-        with paxshm.once(self.path, clean=True) as _:
-            os.mkdir(self.path)
+        self.assertEqual(os.listdir(self.path), ["half"])
+
+    def test_the_work_follows_its_inputs(self):
+        source = pathlib.Path(self.folder(), "source")
+        with self.assertRaises(FileNotFoundError) as caught:
+            self.is_needed(inputs=[source])
+        self.assertEqual(caught.exception.filename, str(source))
+        source.write_text("first")
+        self.assertEqual([self.is_needed(inputs=x) for x in ([source], str(source), iter([source]))], [True, False, False])
+        self.assertEqual([self.is_needed(inputs=source, stamp=x) for x in "aab"], [True, False, True])
+        with self.assertRaisesRegex(OSError, "input has changed"), paxshm.once(self.path, inputs=[source]) as _:
+            source.write_text("second")
+        self.assert_free()
+        self.assertRaisesRegex(ValueError, "overlaps", self.is_needed, inputs=[self.path])
+        self.assertRaisesRegex(ValueError, "empty", paxshm.once, self.path, stamp="")
+        self.assertRaises(TypeError, paxshm.once, self.path, inputs=[1])
 
     def test_a_block_without_as_does_not_run(self):
         for lines in 1, 300:  # a long block needs a longer instruction

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The interface of the extension, whose source is in ../extension."""
 
-from typing import Any, Callable, Generic, List, NoReturn, Optional, Set, Tuple, TypeVar, Union
+from typing import Any, Callable, Generic, Iterable, List, NoReturn, Optional, Set, Tuple, TypeVar, Union
 
 from ._records import Key, Message, Process
 
@@ -123,7 +123,7 @@ class FileLockBase:
 
 class once:
     def __init__(self, path: Key, timeout: _Seconds = -1, *, blocking: bool = True, clean: bool = False,
-                 resume: bool = False) -> None: ...
+                 resume: bool = False, inputs: Union[Key, Iterable[Key]] = (), stamp: Optional[str] = None) -> None: ...
     def __enter__(self) -> bool: ...
     def __exit__(self, *exception: object) -> None: ...
 

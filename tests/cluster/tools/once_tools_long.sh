@@ -25,12 +25,13 @@ has_partial() { [ -e paused ] && [ -n "$(find "$1" -type f -size +0 | head -n 1)
 
 # survives OUTPUT LINE CHECK
 survives() {
+	saved=$(dirname "$1")/.paxshm-once/$(basename "$1").partial
 	: >limit
 	for signal in KILL TERM; do
 		rm -f paused
 		JOB=$work paxctl once "$1" -c "$2" >$signal.log 2>&1 &
 		attempt=$!
-		[ $signal = KILL ] || until_true 'the first output is set aside' test -e "$1.paxshm-partial-1"
+		[ $signal = KILL ] || until_true 'the first output is set aside' test -e "$saved-1"
 		until_true "half of the output before SIG$signal" has_partial "$1" || cat $signal.log
 		if [ $signal = KILL ]; then kill_job "$work"; else signal_job "$work" TERM; fi
 		! wait $attempt 2>/dev/null || fail "success after SIG$signal"
@@ -39,7 +40,7 @@ survives() {
 	rm limit
 	status 'the repetition' 0 paxctl once "$1" -c "$2"
 	status 'the output' 0 sh -c "$3"
-	status 'the partial outputs' 0 ls -d "$1.paxshm-partial-1" "$1.paxshm-partial-2"
+	[ ! -e "$saved-1" ] && [ ! -e "$saved-2" ] || fail 'a partial output is left'
 	status 'finished work' 0 paxctl --socket none once "$1" -- false
 }
 

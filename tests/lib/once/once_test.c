@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/base/small_file.h"
 #include "lib/file/file_key.h"
 #include "tests/lib/one_session.h"
 #include "tests/skip.h"
@@ -368,7 +369,7 @@ Test(once, the_output_may_be_a_directory)
 	cr_expect_eq(paxshm_once_end(once, 0), 0);
 	cr_expect(!exists("out/.paxshm-done"));
 	cr_assert_eq(try_begin("out"), 1);
-	cr_assert(exists("out.paxshm-partial-1") && mkdir("out", 0700) == 0);
+	cr_assert(!exists("out") && mkdir("out", 0700) == 0);
 	cr_expect_eq(paxshm_once_end(once, 1), 0);
 	cr_expect(exists("out/.paxshm-done"));
 	cr_expect_eq(try_begin("out"), 0);
@@ -400,6 +401,43 @@ Test(once, the_path_of_a_shortened_key_is_known_to_the_lock)
 	memset(name, 'n', sizeof(name) - 1);
 	cr_assert_eq(try_begin(name), 1);
 	cr_expect_eq(paxshm_once_end(once, 1), 0);
+}
+
+Test(once, once_under_the_lock_of_its_own_file_is_refused)
+{
+	paxshm_once *inner;
+
+	cr_assert_eq(paxshm_lock(session, in_folder("out")), 0);
+	cr_expect_eq(paxshm_once_begin(session, "out", NULL, NULL, &once), -EDEADLK);
+	cr_assert_eq(paxshm_unlock(session, in_folder("out")), 0);
+	cr_assert_eq(paxshm_once_begin(session, "out", NULL, NULL, &once), 1);
+	cr_expect_eq(paxshm_once_begin(session, "out", NULL, NULL, &inner), -EDEADLK);
+	cr_expect_eq(paxshm_once_end(once, 1), 0);
+}
+
+/* Never change this text: outputs of all releases must stay done. */
+#define STAMP_OF_INPUTS "stamp 1 XXXX\n"
+
+Test(once, the_stamp_is_fixed)
+{
+	const struct timespec times[] = { { 1000000000, 5 }, { 1000000000, 5 } };
+	struct paxshm_inputs from = PAXSHM_INIT(from);
+	char text[64] = "";
+
+	touch("other/file");
+	cr_assert(truncate("other/file", 3) == 0 && utimensat(AT_FDCWD, "other/file", times, 0) == 0);
+	from.paths = (const char *[]){ "other", "other/file" };
+	from.n_paths = 2;
+	from.stamp = "text";
+	cr_assert_eq(paxshm_once_begin_from(session, "out", &from, NULL, NULL, &once), 1);
+	cr_assert_eq(paxshm_once_end(once, 1), 0);
+	cr_assert_gt(small_file_read(".paxshm-once/out.stamp", text, sizeof(text)), 0);
+	cr_expect_str_eq(text, STAMP_OF_INPUTS);
+	cr_expect_eq(paxshm_once_begin_from(session, "out", &from, NULL, NULL, &once), 0);
+	from.stamp = "";
+	cr_expect_eq(paxshm_once_begin_from(session, "out", &from, NULL, NULL, &once), -EINVAL);
+	from = (struct paxshm_inputs){ 0 };
+	cr_expect_eq(paxshm_once_begin_from(session, "out", &from, NULL, NULL, &once), -EINVAL);
 }
 
 Test(once, once_is_exclusive_and_waits)

@@ -14,7 +14,8 @@ enum { OPTION_INPUT = 384, OPTION_STAMP, OPTION_RESUME, OPTION_CLEAN };
 
 static const struct argp_option option_list[] = {
 	{ .doc = "The output and its inputs:", .group = GROUP_OUTPUT },
-	{ "input", OPTION_INPUT, "FILE", 0, "repeat the work if this file or directory has changed; may be repeated", 0 },
+	{ "input", OPTION_INPUT, "FILE", 0, "repeat the work if this file or directory has changed; may be repeated",
+	  0 },
 	{ "stamp", OPTION_STAMP, "TEXT", 0, "repeat the work if it was done with another TEXT", 0 },
 	{ "resume", OPTION_RESUME, NULL, 0, "leave unfinished output in place, because CMD continues from it", 0 },
 	{ "clean", OPTION_CLEAN, NULL, 0, "fail if CMD does not create the output", 0 },

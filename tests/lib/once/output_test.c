@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A caller checks without a lock whether an output is finished. These tests let another caller act between the
- * system calls of that check. tests/lib/once/once_test.c tests the rest of marker.c. */
+ * system calls of that check. tests/lib/once/once_test.c tests the rest. */
 #define _GNU_SOURCE
-#include "lib/once/marker.h"
+#include "lib/once/output.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>
@@ -11,13 +11,13 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/syscall.h>
-#include <time.h>
 #include <unistd.h>
 
-#include "tests/skip.h"
+#include "lib/once/record.h"
 
 static char folder[] = "/tmp/paxshm-marker-test-XXXXXX";
-static struct marker worker, looker;
+static struct output looker;
+static struct record record;
 static void (*after_the_record)(void);
 static const char *replaced = ""; /* statx(2) fails for this path, as on FUSE if its cached inode is gone */
 
@@ -51,7 +51,7 @@ ssize_t readlink(const char *path, char *ret, size_t size)
 static void start(void)
 {
 	cr_assert(mkdtemp(folder) && chdir(folder) == 0 && close(creat("out", 0600)) == 0);
-	cr_assert(marker_resolve(&worker, "out") == 0 && marker_resolve(&looker, "out") == 0);
+	cr_assert(unsetenv("PAXSHM_JOIN") == 0 && output_resolve(&looker, "out") == 0);
 }
 
 static void stop(void)
@@ -59,11 +59,21 @@ static void stop(void)
 	unlink("out");
 	unlink("old");
 	unlink("aside");
-	unlink(worker.record);
+	unlink(record.path);
 	rmdir(folder);
 }
 
-TestSuite(marker, .init = start, .fini = stop, .timeout = 60);
+TestSuite(once_output, .init = start, .fini = stop, .timeout = 60);
+
+static int look(void)
+{
+	return output_look(&looker, (struct once_stamp){ 0 });
+}
+
+static int begin_attempt(void)
+{
+	return record_ensure(&record, looker.path, (struct once_stamp){ 0 });
+}
 
 /* The file is renamed and not deleted, so that a new output gets another inode number. */
 static void remove_output(void)
@@ -74,27 +84,27 @@ static void remove_output(void)
 static void begin_anew(void)
 {
 	remove_output();
-	cr_assert_eq(marker_begin(&worker), 1);
+	cr_assert_eq(begin_attempt(), 0);
 	cr_assert_eq(close(creat("out", 0600)), 0);
 }
 
-Test(marker, an_output_that_goes_with_its_record_is_not_done)
+Test(once_output, an_output_that_goes_with_its_record_is_not_done)
 {
 	after_the_record = remove_output;
-	cr_expect_eq(marker_needed(&looker), 1);
+	cr_expect_eq(look(), ONCE_IS_MISSING);
 }
 
-Test(marker, the_output_of_the_next_attempt_is_not_done)
+Test(once_output, the_output_of_the_next_attempt_is_not_done)
 {
 	after_the_record = begin_anew;
-	cr_expect_eq(marker_needed(&looker), 1);
+	cr_expect_eq(look(), ONCE_IS_MISSING);
 }
 
-Test(marker, a_record_that_the_next_attempt_has_replaced_still_counts)
+Test(once_output, a_record_that_the_next_attempt_has_replaced_still_counts)
 {
 	begin_anew();
-	replaced = worker.record;
-	cr_expect_eq(marker_needed(&looker), 1);
+	replaced = record.path;
+	cr_expect_eq(look(), ONCE_IS_MISSING);
 }
 
 static void set_aside(void)
@@ -102,69 +112,41 @@ static void set_aside(void)
 	cr_assert_eq(rename("out", "aside"), 0);
 }
 
-Test(marker, a_link_that_is_set_aside_is_not_done)
+Test(once_output, a_link_that_is_set_aside_is_not_done)
 {
 	remove_output();
-	cr_assert(marker_begin(&worker) == 1 && symlink("old", "out") == 0);
+	cr_assert(begin_attempt() == 0 && symlink("old", "out") == 0);
 	after_the_link = set_aside;
-	cr_assert_eq(marker_resolve(&looker, "out"), 0);
+	cr_assert_eq(output_resolve(&looker, "out"), 0);
 	cr_assert_null(after_the_link);
-	cr_expect_eq(marker_needed(&looker), 1);
-}
-
-static void find_pool(char *ret_pool, char *ret_home)
-{
-	strcpy(ret_pool, folder);
-	*ret_home = '\0';
+	cr_expect_eq(look(), ONCE_IS_MISSING);
 }
 
 /* Never change this name: programs of other releases look for it. */
 #define COPY_OF_PATH ".paxshm-unfinished-44116e08cbf01bc0"
 
-Test(marker, the_name_of_the_copy_is_fixed)
+Test(once_output, the_name_of_the_copy_is_fixed)
 {
-	worker.find_pool = find_pool;
-	strcpy(worker.path, "/no-such-folder/out");
-	cr_assert_eq(rename("out", COPY_OF_PATH), 0);
-	marker_abandon(&worker);
+	cr_assert(setenv("PAXSHM_POOL", folder, 1) == 0 && rename("out", COPY_OF_PATH) == 0);
+	cr_expect_eq(record_find_and_remove("/no-such-folder/out"), 1);
 	cr_expect_eq(unlink(COPY_OF_PATH), -1, "the copy was not found and removed");
-}
-
-Test(marker, another_users_output_is_refused_unless_the_users_share_locks)
-{
-	begin_anew();
-	if (chown(worker.record, geteuid() + 1, (gid_t)-1) < 0)
-		SKIP_AFTER(stop, "only root can give a file away");
-	worker.mode = MARKER_RESUME;
-	cr_expect_eq(marker_retry(&worker, false), -ENOTEMPTY);
-	cr_expect_eq(marker_retry(&worker, true), 0);
-}
-
-Test(marker, an_output_that_is_older_than_the_attempt_is_not_set_aside)
-{
-	const struct timespec later = { .tv_sec = time(NULL) + 3600 };
-
-	begin_anew();
-	cr_assert(truncate("out", 1) == 0 &&
-		  utimensat(AT_FDCWD, worker.record, (struct timespec[]){ later, later }, 0) == 0);
-	cr_expect_eq(marker_retry(&worker, false), -ENOTEMPTY);
 }
 
 /* Never change this name: programs of other releases look for it. */
 #define MARKER_OF_LINK ".paxshm-done-7935dbcc0e096b0b"
 
-Test(marker, a_link_is_done_with_the_marker_beside_it)
+Test(once_output, a_link_is_done_with_the_marker_beside_it)
 {
-	cr_assert(unlink("out") == 0 && symlink("/usr", "out") == 0 && marker_resolve(&looker, "out") == 0);
-	cr_expect_eq(marker_needed(&looker), -EISDIR);
+	cr_assert(unlink("out") == 0 && symlink("/usr", "out") == 0 && output_resolve(&looker, "out") == 0);
+	cr_expect_eq(look(), -EISDIR);
 	cr_assert_eq(close(creat(MARKER_OF_LINK, 0600)), 0);
-	cr_expect_eq(marker_needed(&looker), 0);
+	cr_expect_eq(look(), 0);
 	unlink(MARKER_OF_LINK);
 }
 
-Test(marker, a_finished_output_may_change)
+Test(once_output, a_finished_output_may_change)
 {
 	remove_output();
 	cr_assert_eq(close(creat("out", 0600)), 0);
-	cr_expect_eq(marker_needed(&looker), 0);
+	cr_expect_eq(look(), 0);
 }
