@@ -223,9 +223,20 @@ int store_write_text(const char *path, const char *text)
 /* ---- the stamps of files ---- */
 
 struct newest_stamp {
+	uid_t owner; /* of the output */
 	struct once_stamp stamp;
 	struct timespec time;
 };
+
+/* In a directory such as /tmp, a stranger can write a stamp, although not replace the output. */
+static bool is_of_stranger(const char *file, uid_t owner, uid_t writer)
+{
+	char directory[ENTRY_PATH_BYTES];
+	struct stat parent;
+
+	return writer != owner && writer != geteuid() && stat(entry_parent(file, directory), &parent) == 0 &&
+	       parent.st_mode & S_ISVTX;
+}
 
 /* Takes the stamp in one store, if that was written after `since` and is not older than the best one so far. */
 static void consider(struct newest_stamp *best, const char *file, uid_t user, struct timespec since)
@@ -235,8 +246,12 @@ static void consider(struct newest_stamp *best, const char *file, uid_t user, st
 
 	if (!is_there(file, user) || path_still_exists(entry_path(file, user, STAMP_SUFFIX, path), 0, &attributes) <= 0)
 		return;
-	if (time_is_before(since, attributes.st_mtim) && !time_is_before(attributes.st_mtim, best->time))
-		*best = (struct newest_stamp){ .stamp = stamp_read(path, rest), .time = attributes.st_mtim };
+	bool is_newest = time_is_before(since, attributes.st_mtim) && !time_is_before(attributes.st_mtim, best->time);
+
+	if (is_newest && !is_of_stranger(file, best->owner, attributes.st_uid)) {
+		best->stamp = stamp_read(path, rest);
+		best->time = attributes.st_mtim;
+	}
 }
 
 /* Whoever has made the output owns it, so the other users' stores need no search, which would list a directory of any
@@ -245,7 +260,7 @@ static void consider(struct newest_stamp *best, const char *file, uid_t user, st
 struct once_stamp store_read_stamp(const char *file, const struct stat *attributes)
 {
 	const struct timespec ever = { .tv_sec = -1 };
-	struct newest_stamp best = { .time = ever };
+	struct newest_stamp best = { .owner = attributes->st_uid, .time = ever };
 
 	consider(&best, file, COMMON, ever);
 	consider(&best, file, attributes->st_uid, ever);

@@ -416,7 +416,7 @@ Test(once, once_under_the_lock_of_its_own_file_is_refused)
 }
 
 /* Never change this text: outputs of all releases must stay done. */
-#define STAMP_OF_INPUTS "stamp 1 XXXX\n"
+#define STAMP_OF_INPUTS "stamp 1 8e6fe0b338fcb774\n"
 
 Test(once, the_stamp_is_fixed)
 {
