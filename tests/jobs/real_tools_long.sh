@@ -55,14 +55,14 @@ first() { as $ada 1 "$@"; }
 second() { as "$second_user" 2 "$@"; }
 
 # in_layout SECOND-USER UMASK HIDDEN-FILE FUNCTION: runs the function, whose data lies in the directory $tree. The locks
-# must leave only the hidden file, at the top of that tree.
+# must leave only the hidden file, at the top of that tree. A hosting member's pool may also name itself there.
 in_layout() {
 	second_user=$1
 	umask "$2"
 	"$4"
 	umask 022
 	local hidden
-	hidden=$(find "$tree" -name '.paxshm*')
+	hidden=$(find "$tree" -name '.paxshm*' ! -path hosted/.paxshm-pool)
 	[ "$hidden" = "$tree/$3" ] || fail "the hidden files are: $hidden"
 }
 
@@ -73,6 +73,9 @@ alone_and_in_a_group() { # alone_and_in_a_group FUNCTION
 	in_layout $ada 022 .paxshm-pool "$1"
 	tree=group
 	install -d -g $physics -m 2775 $tree
+	in_layout $bob 002 .paxshm-locks "$1"
+	tree=hosted # The group can write the data, but only one member can write the directory above it.
+	install -d -o $ada -g $physics -m 2755 $tree
 	in_layout $bob 002 .paxshm-locks "$1"
 }
 
@@ -196,8 +199,10 @@ fill_database() {
 	prints_only "ok"$'\n'"$rows"
 }
 
+# The owner locks first. A colleague who cannot write the top would otherwise leave a hidden file beside the data.
 fill_hdf5_file() {
 	exits 0 first mkdir $tree/results
+	exits 0 first paxctl lock --file $tree/results/rows.h5 -- true
 	add_rows hdf5 $tree/results/rows.h5
 }
 
