@@ -17,6 +17,8 @@ RELEASED(paxshm_acquire, 24);
 RELEASED(paxshm_grant, 168);
 RELEASED(paxshm_inputs, 24);
 RELEASED(paxshm_job, 40);
+RELEASED(paxshm_each_options, 64);
+RELEASED(paxshm_piece, 32);
 RELEASED(paxshm_status, 496);
 RELEASED(paxshm_host, 88);
 RELEASED(paxshm_era, 32);

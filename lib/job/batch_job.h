@@ -56,6 +56,8 @@ void batch_job_name(char *ret, size_t size);
 
 /* Whether the job is a task of an array. Each such task is a job of its own. */
 bool batch_job_in_array(void);
+/* The part of batch_job_name() that all tasks of an array have in common. */
+void batch_array_name(char *ret, size_t size);
 
 bool batch_job_has_several_nodes(void);
 

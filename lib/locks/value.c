@@ -56,7 +56,7 @@ static int follow_to_job(struct paxshm_lock_handle **at)
 	struct paxshm_session *s = l->session;
 	int rc = 0;
 
-	if (!s->files.job)
+	if (!s->files.job || l->is_auxiliary) /* The library's own values are for all jobs. */
 		return 0;
 	if (!known && (rc = handle_ref(s->files.job, l->key, l->key_len, at)) == 0) {
 		pthread_mutex_lock(&s->mutex);

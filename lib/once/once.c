@@ -295,7 +295,7 @@ void paxshm_once_release(paxshm_once *once)
 	release(&once->queue, once->has_ended);
 }
 
-int paxshm_once_end_as(paxshm_once *once, enum once_ending ending)
+int once_finish(paxshm_once *once, enum once_ending ending)
 {
 	bool done = ending == ONCE_SUCCEEDED, interrupted = false;
 
@@ -313,10 +313,19 @@ int paxshm_once_end_as(paxshm_once *once, enum once_ending ending)
 		rc = -ENETUNREACH;
 	if (rc == 0)
 		rc = paxshm_once_conclude(once, ending);
+	return MIN(rc, 0);
+}
+
+int paxshm_once_end_as(paxshm_once *once, enum once_ending ending)
+{
+	int rc = once_finish(once, ending);
+
+	if (handle_check(once->lock) < 0) /* A forked child must not release its parent's locks. */
+		return rc;
 	paxshm_once_free(once);
 	if (rc == -ENOSPC)
 		strerror_set_session_limit(SESSION_LIMIT_DISK);
-	return MIN(rc, 0);
+	return rc;
 }
 
 /* ---- the public calls ---- */

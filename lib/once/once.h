@@ -88,6 +88,9 @@ void paxshm_once_disown(paxshm_once *once);
 
 #pragma GCC visibility pop
 
+/* As paxshm_once_end_as(), but it keeps the locks and `once`. */
+int once_finish(paxshm_once *once, enum once_ending ending);
+
 /* Moves the flags PAXSHM_ONCE_ of `how`, which may be NULL, into *ret_mode. Returns 0, or -EINVAL if the options do not
  * suit once. */
 int once_split_options(const struct paxshm_acquire *how, struct paxshm_acquire *ret_how, enum once_mode *ret_mode);

@@ -5,7 +5,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <glob.h>
-#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -16,7 +15,6 @@
 #include "lib/job/pool_directory.h"
 #include "lib/once/marker.h"
 
-#define RECORD_NAME ".paxshm-unfinished-%016" PRIx64
 #define LINGERS "lingers\n"
 
 /* ---- the record ---- */
@@ -36,7 +34,7 @@ static bool go_up(struct record *r, const char *file, struct ancestor *a)
 	if (!slash)
 		return false;
 	snprintf(a->path, sizeof(a->path), "%.*s/", (int)(slash - file), file);
-	snprintf(r->path, sizeof(r->path), "%s" RECORD_NAME, a->path, hash_bytes(0, slash + 1, strlen(slash + 1)));
+	snprintf(r->path, sizeof(r->path), "%s" RECORD_NAME, a->path, record_hash(slash + 1));
 	if (stat(a->path, &attributes) < 0)
 		return true;
 	if (!a->device)
@@ -146,7 +144,7 @@ static void locate_copy(const char *file, struct copy *ret)
 	if (directory == ret->home)
 		(void)path_still_exists(directory, 0, &attributes);
 	if (*directory)
-		snprintf(ret->path, sizeof(ret->path), "%s/" RECORD_NAME, directory, hash_bytes(0, file, strlen(file)));
+		snprintf(ret->path, sizeof(ret->path), "%s/" RECORD_NAME, directory, record_hash(file));
 }
 
 /* A file that is older than the attempt is not its output, but has the same path on another node's disk. Neither is

@@ -9,8 +9,20 @@
 #ifndef PAXSHM_LIB_ONCE_RECORD_H
 #define PAXSHM_LIB_ONCE_RECORD_H
 
+#include <inttypes.h>
+
+#include "lib/base/base.h"
 #include "lib/once/entry.h"
 #include "lib/once/stamp.h"
+
+#define RECORD_PREFIX ".paxshm-unfinished-"
+#define RECORD_NAME RECORD_PREFIX "%016" PRIx64
+
+/* Returns the number in a record's name, from the output's path below the record. A copy takes the whole path. */
+static inline uint64_t record_hash(const char *path)
+{
+	return hash_bytes(0, path, strlen(path));
+}
 
 /* This is where a function has found or created the record. */
 struct record {

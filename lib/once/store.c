@@ -95,9 +95,9 @@ static bool has_acl(const char *path)
 	return getxattr(path, "system.posix_acl_access", NULL, 0) > 0;
 }
 
-/* Gives a store of this user the mode and the group of its parent, whatever the umask is. The group gets no permission
- * to write if it is another one, or if the parent's bits for it are only the mask of an ACL. */
-static void follow_parent(const char *store)
+/* The group gets no permission to write if it is another one, or if the parent's bits for it are only the mask of an
+ * ACL. */
+void store_follow_parent(const char *store)
 {
 	char directory[ENTRY_PATH_BYTES];
 	struct stat own, parent;
@@ -141,7 +141,7 @@ static int prepare(const char *store)
 	if (rc == -ENOENT && (rc = entry_force(make_directory, store, NULL)) == 0)
 		rc = check_writable(store);
 	if (rc == 0) {
-		follow_parent(store);
+		store_follow_parent(store);
 		hide_from_git(store);
 	}
 	return rc;

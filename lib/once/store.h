@@ -26,6 +26,9 @@ int store_put(const char *file, const char *suffix, entry_change *create, const 
  * cannot be moved to another parent. Returns `ret`. */
 const char *store_beside(const char *file, const char *suffix, char ret[ENTRY_PATH_BYTES]);
 
+/* Gives a hidden directory of this user the mode and the group of its parent, whatever the umask is. */
+void store_follow_parent(const char *store);
+
 /* Removes each store that has no entries. */
 void store_tidy(const char *file);
 

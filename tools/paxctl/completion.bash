@@ -34,7 +34,7 @@ _paxctl_arguments() { # COMMAND OPTION…
 		_paxctl_keys KEY "${@:2}"
 		[[ $1 != why ]] || _paxctl_keys NAME "${@:2}"
 		;;
-	*' FILE'*) compgen -f -- "$current" ;;
+	*' FILE'* | *' LIST'*) compgen -f -- "$current" ;;
 	*' DIR'*) compgen -d -- "$current" ;;
 	*'[remove SPACE'*)
 		case $previous in

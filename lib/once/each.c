@@ -1,0 +1,583 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "lib/once/each.h"
+
+#include <sys/mman.h>
+
+#include "lib/base/clock.h"
+#include "lib/base/print.h"
+#include "lib/job/batch_job.h"
+#include "lib/once/each_piece.h"
+#include "lib/once/each_survey.h"
+#include "lib/once/each_team.h"
+#include "lib/open/open.h"
+#include "lib/session/files.h"
+#include "lib/strerror.h"
+
+static_assert(PAXSHM_INCOMPLETE == -ENOMSG && PAXSHM_TOO_MANY_FAILURES == -EBADE);
+
+#define NAP_NS (20 * NS_PER_MS) /* paxshm_cancel() ends a pause within this time. */
+#define PAUSE_MIN_NS (2 * NS_PER_MS)
+#define PAUSE_MAX_NS (NS_PER_S / 2)
+
+/* A step returns one of these, or an error. The first two are also the results of paxshm_each_next(). */
+enum step { STEP_ENDS, STEP_HAS_PIECE, STEP_GOES_ON };
+
+/* A worker and its helpers have this in shared memory. All fields are atomic. */
+struct tally {
+	uint32_t n_begun, n_failed, failures_in_row;
+	int32_t stop; /* All stop with this error, unless it is 0. */
+};
+
+struct paxshm_each {
+	paxshm_session *s; /* This is the caller's. The team has the one that serves the keys of files. */
+	struct each_list list;
+	struct each_notes notes;
+	struct each_plan plan;
+	struct each_team team;
+	struct each_piece current;
+	struct tally *tally;
+	char output[PATH_MAX];  /* This is the output of the piece that was described last. */
+	uint64_t idle_since_ns; /* The worker has had no piece since then; 0: it has just had one. */
+	bool is_array, has_joined;
+	bool has_positions; /* The plan's cursor may have positions left. */
+	bool has_piece;     /* The attempt in `current` has not ended. */
+	bool has_verdict;   /* The marks of the plan say which pieces are not done. */
+	bool probes_locks;  /* The verdict is from paxshm_each_look(), so those pieces may be running. */
+};
+
+/* ---- opening and closing ---- */
+
+/* Outside an array, successive runs of a job have the same id, and each_team_join() separates them. */
+static uint64_t identify_run(bool is_array)
+{
+	char name[BATCH_ID_MAX + 1];
+
+	if (is_array)
+		batch_array_name(name, sizeof(name));
+	else
+		batch_job_name(name, sizeof(name));
+	return hash_bytes(1 + is_array, name, strlen(name));
+}
+
+static void free_each(struct paxshm_each *e)
+{
+	if (e->tally != MAP_FAILED)
+		munmap(e->tally, sizeof(*e->tally));
+	each_plan_release(&e->plan);
+	each_notes_release(&e->notes);
+	each_list_release(&e->list);
+	free(e);
+}
+
+int paxshm_each_new(const struct paxshm_each_options *options, enum once_mode mode, paxshm_each **ret_each)
+{
+	struct paxshm_each *e = calloc(1, sizeof(*e));
+
+	if (!e)
+		return open_refuse(-ENOMEM, "out of memory");
+	e->tally = mmap(nullptr, sizeof(*e->tally), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+	int rc = each_list_init(&e->list, options, mode);
+
+	if (rc == 0 && (e->tally == MAP_FAILED || each_plan_init(&e->plan, e->list.n_pieces) < 0))
+		rc = open_refuse(-ENOMEM, "out of memory");
+	if (rc < 0) {
+		free_each(e);
+		return rc;
+	}
+	e->is_array = batch_job_in_array();
+	each_notes_init(&e->notes, &e->list, identify_run(e->is_array));
+	each_team_init(&e->team, &e->notes);
+	*ret_each = e;
+	return 0;
+}
+
+void paxshm_each_attach(paxshm_each *each, paxshm_session *s)
+{
+	each->s = s;
+}
+
+int paxshm_each_open(paxshm_session *s, const struct paxshm_each_options *options, paxshm_each **ret_each)
+{
+	struct paxshm_acquire how = PAXSHM_INIT(how);
+	enum once_mode mode;
+	int rc = session_check(s);
+
+	open_clear_reason();
+	if (rc < 0)
+		return open_refuse(rc, "%s", paxshm_strerror(rc));
+	if (!options || options->size < sizeof(*options) || !ret_each)
+		return open_refuse(-EINVAL, "an argument is NULL, or the options lack PAXSHM_INIT");
+	how.flags = options->flags & (PAXSHM_ONCE_CLEAN | PAXSHM_ONCE_RESUME);
+	if (options->flags & ~(how.flags | PAXSHM_EACH_LEAVE) || once_split_options(&how, &how, &mode) < 0)
+		return open_refuse(-EINVAL, "the flags are unknown, or ask both to clean and to resume");
+	if ((rc = paxshm_each_new(options, mode, ret_each)) == 0)
+		paxshm_each_attach(*ret_each, s);
+	return rc;
+}
+
+/* The parent keeps its locks, and its membership stands for the helpers. */
+void paxshm_each_help(paxshm_each *each, paxshm_session *s)
+{
+	each->s = s;
+	each->team.s = nullptr;
+	each->team.members = each->team.run = each->team.stay = nullptr;
+}
+
+static int check(const struct paxshm_each *e)
+{
+	if (!e)
+		return -EINVAL;
+	return e->s ? session_check(e->s) : 0;
+}
+
+static void free_once(struct paxshm_each *e)
+{
+	paxshm_once_free(e->current.once);
+	e->current.once = nullptr;
+}
+
+int paxshm_each_close(paxshm_each *each)
+{
+	int rc = check(each);
+
+	if (rc < 0)
+		return each ? rc : 0;
+	if (each->has_piece)
+		rc = paxshm_each_abandon(each, PAXSHM_PIECE_KILLED);
+	free_once(each);
+	each_team_leave(&each->team);
+	free_each(each);
+	return rc;
+}
+
+/* ---- the end of an attempt ---- */
+
+static void count_failure(const struct paxshm_each *e)
+{
+	uint32_t most = e->list.options.max_failures;
+
+	atom_add_seq_cst(&e->tally->n_failed, 1u);
+	atom_add_seq_cst(&e->tally->failures_in_row, 1u);
+	if (most && atom_load_relaxed(&e->tally->failures_in_row) >= most)
+		atom_store_relaxed(&e->tally->stop, PAXSHM_TOO_MANY_FAILURES);
+}
+
+void paxshm_each_stop(paxshm_each *each)
+{
+	atom_store_relaxed(&each->tally->stop, -ECANCELED);
+}
+
+/* A killed attempt was counted when it began. */
+int paxshm_each_record(paxshm_each *each, uint32_t ending)
+{
+	each->has_piece = false;
+	if (ending == PAXSHM_PIECE_DONE) {
+		atom_store_relaxed(&each->tally->failures_in_row, 0u);
+		each_notes_remove(&each->notes, each->current.piece);
+		return 0;
+	}
+	if (ending == PAXSHM_PIECE_CANCELLED) {
+		int count = each_notes_count(&each->notes, each->current.piece, -1);
+
+		return MIN(count, 0);
+	}
+	count_failure(each);
+	return ending == PAXSHM_PIECE_FAILED ? each_notes_give_up(&each->notes, each->current.piece) : 0;
+}
+
+static bool has_lost_lock(int rc)
+{
+	return rc == -ESTALE || rc == -ENETUNREACH || rc == -ENOTCONN;
+}
+
+int paxshm_each_done(paxshm_each *each)
+{
+	int rc = check(each), recorded;
+
+	if (rc < 0 || !each->has_piece)
+		return rc < 0 ? rc : -EINVAL;
+	rc = once_finish(each->current.once, ONCE_SUCCEEDED);
+	if (rc == 0)
+		recorded = paxshm_each_record(each, PAXSHM_PIECE_DONE);
+	else
+		recorded = paxshm_each_record(each, has_lost_lock(rc) ? PAXSHM_PIECE_KILLED : PAXSHM_PIECE_FAILED);
+	free_once(each);
+	if (rc == -ENOSPC)
+		strerror_set_session_limit(SESSION_LIMIT_DISK);
+	return rc < 0 ? rc : recorded;
+}
+
+/* Work that has lost its lock may have failed for that very reason. */
+int paxshm_each_abandon(paxshm_each *each, uint32_t ending)
+{
+	bool is_valid = ending >= PAXSHM_PIECE_FAILED && ending <= PAXSHM_PIECE_CANCELLED;
+	int rc = check(each);
+
+	if (rc < 0 || !each->has_piece || !is_valid)
+		return rc < 0 ? rc : -EINVAL;
+	if (has_lost_lock(once_finish(each->current.once, ONCE_FAILED)) && ending == PAXSHM_PIECE_FAILED)
+		ending = PAXSHM_PIECE_KILLED;
+	rc = paxshm_each_record(each, ending);
+	free_once(each);
+	return rc;
+}
+
+/* ---- taking pieces ---- */
+
+static int must_stop(const struct paxshm_each *e, struct wait_limit limit)
+{
+	int rc = atom_load_relaxed(&e->tally->stop);
+
+	return rc < 0 ? rc : wait_limit_over(limit);
+}
+
+/* Returns as each_piece_try(). */
+static int try_piece(struct paxshm_each *e, uint32_t piece)
+{
+	int result = each_piece_try(&e->current, &e->notes, e->team.s, piece);
+
+	if (result == TRY_REFUSED)
+		count_failure(e);
+	return result;
+}
+
+static int take_from_cursor(struct paxshm_each *e)
+{
+	uint32_t position;
+	int rc = each_team_advance(&e->team, e->plan.id, &position);
+
+	if (rc < 0)
+		return rc;
+	e->has_positions = position < e->plan.n_undone;
+	if (position != UINT32_MAX)
+		atom_store_relaxed(&e->tally->n_begun,
+				   e->list.n_pieces - e->plan.n_undone + MIN(position + 1, e->plan.n_undone));
+	if (!e->has_positions)
+		return STEP_GOES_ON;
+	if ((rc = try_piece(e, each_plan_piece(&e->plan, position))) < 0)
+		return rc;
+	return rc == TRY_BEGUN ? STEP_HAS_PIECE : STEP_GOES_ON;
+}
+
+/* Tries the pieces that have notes. Returns TRY_BEGUN, TRY_BUSY if any must be awaited, TRY_DONE, or an error. */
+static int watch_tried_pieces(struct paxshm_each *e, struct wait_limit limit)
+{
+	int overall = TRY_DONE;
+
+	limit.deadline_ns = NEVER; /* The last pieces need their try, too. */
+	for (size_t i = 0; i < e->notes.n_listed; i++) {
+		uint32_t piece = e->notes.listed[i].piece;
+		bool is_seen = i > 0 && e->notes.listed[i - 1].piece == piece;
+
+		if (is_seen || each_notes_history(&e->notes, piece).is_given_up)
+			continue;
+		int result = must_stop(e, limit);
+
+		if (result == 0)
+			result = each_piece_has_holder(&e->list, e->team.s, piece) ? TRY_BUSY : try_piece(e, piece);
+		if (result < 0 || result == TRY_BEGUN)
+			return result;
+		if (result == TRY_BUSY)
+			overall = TRY_BUSY;
+	}
+	return overall;
+}
+
+/* ---- the turn ---- */
+
+/* The pause grows with the wait, so that short pieces end without delay and long ones cost little. */
+static int pause_while_idle(struct paxshm_each *e, struct wait_limit limit)
+{
+	uint64_t now_ns = sys_now_ns();
+	int rc;
+
+	if (!e->idle_since_ns)
+		e->idle_since_ns = now_ns;
+	uint64_t end_ns = now_ns + MIN(MAX((now_ns - e->idle_since_ns) / 4, PAUSE_MIN_NS), PAUSE_MAX_NS);
+
+	for (; (rc = wait_limit_over(limit)) == 0 && now_ns < end_ns; now_ns = sys_now_ns()) {
+		struct timespec nap = timespec_of(MIN(end_ns - now_ns, NAP_NS));
+
+		if (nanosleep(&nap, nullptr) < 0 && limit.interrupted)
+			*limit.interrupted = true;
+	}
+	return rc < 0 ? rc : STEP_GOES_ON;
+}
+
+static void adopt_plan(struct paxshm_each *e)
+{
+	e->has_positions = e->plan.n_undone > 0;
+	atom_store_relaxed(&e->tally->n_begun, e->list.n_pieces - e->plan.n_undone);
+}
+
+static void remove_notes_of_done_pieces(const struct paxshm_each *e)
+{
+	for (size_t i = 0; i < e->notes.n_listed; i++) {
+		uint32_t piece = e->notes.listed[i].piece;
+
+		if (e->plan.marks[piece] == PLAN_DONE && (i == 0 || e->notes.listed[i - 1].piece != piece))
+			each_notes_remove(&e->notes, piece);
+	}
+}
+
+/* An output that vanishes whenever it was made would keep the run going for ever. Such a piece has no note. */
+static int give_up_vanishing_pieces(struct paxshm_each *e)
+{
+	for (uint32_t piece = 0; piece < e->plan.n_pieces; piece++) {
+		if (e->plan.marks[piece] != PLAN_UNTRIED)
+			continue;
+		print_error("paxshm: %s: this output keeps vanishing, or its input keeps changing\n",
+			    each_list_output(&e->list, piece, e->output));
+		int rc = each_notes_give_up(&e->notes, piece);
+
+		if (rc < 0)
+			return rc;
+	}
+	return each_notes_list(&e->notes);
+}
+
+/* Replaces *shared with the result of a new survey. */
+static int make_plan(struct paxshm_each *e, struct each_team_plan *shared, uint32_t n_checks, struct wait_limit limit)
+{
+	struct each_team_plan old = *shared;
+	uint64_t id = 0;
+	int rc = each_notes_list(&e->notes);
+
+	e->has_positions = false;
+	if (rc < 0 || (rc = sys_random(&id, sizeof(id))) < 0 ||
+	    (rc = each_survey(&e->plan, &e->notes, n_checks > 0, limit)) < 0)
+		return rc;
+	each_plan_seal(&e->plan, id | 1);
+	remove_notes_of_done_pieces(e);
+	if (n_checks >= EACH_ATTEMPTS && (rc = give_up_vanishing_pieces(e)) < 0)
+		return rc;
+	*shared = (struct each_team_plan){ e->plan.id, e->team.token, e->plan.n_undone, n_checks };
+	if ((rc = each_plan_write(&e->plan, &e->notes)) < 0 || (rc = each_team_publish(&e->team, *shared, old)) < 0)
+		return rc;
+	adopt_plan(e);
+	return 0;
+}
+
+/* Gets the team's plan, and lists the notes. Returns 1 if that plan is new to this worker, 0, or an error. */
+static int get_plan(struct paxshm_each *e, struct each_team_plan *ret_shared, struct wait_limit limit)
+{
+	int rc = each_team_read_plan(&e->team, ret_shared);
+
+	if (rc < 0)
+		return rc;
+	if (ret_shared->id && ret_shared->id == e->plan.id)
+		return each_notes_list(&e->notes);
+	if (ret_shared->id && each_plan_read(&e->plan, &e->notes, ret_shared->id, ret_shared->n_undone)) {
+		adopt_plan(e);
+		rc = each_notes_list(&e->notes);
+	} else {
+		rc = make_plan(e, ret_shared, 0, limit);
+	}
+	return rc < 0 ? rc : 1;
+}
+
+/* Returns whether the plan's survey began after this worker did. The user may have removed outputs before that. */
+static bool is_fresh(const struct paxshm_each *e, struct each_team_plan shared)
+{
+	return shared.token >= e->team.arrival;
+}
+
+/* Returns whether the plan leaves nothing for this run. */
+static bool is_final(const struct paxshm_each *e, struct each_team_plan shared)
+{
+	if (!is_fresh(e, shared))
+		return false;
+	for (uint32_t piece = 0; e->plan.n_undone && piece < e->plan.n_pieces; piece++)
+		if (e->plan.marks[piece] != PLAN_DONE && !each_notes_history(&e->notes, piece).is_given_up)
+			return false;
+	return true;
+}
+
+static int conclude(struct paxshm_each *e)
+{
+	e->has_verdict = true;
+	return e->plan.n_undone ? PAXSHM_INCOMPLETE : STEP_ENDS;
+}
+
+/* The worker keeps the turn while it pauses, so that only one idle worker watches at a time. */
+static int use_turn(struct paxshm_each *e, bool only_plans, struct wait_limit limit)
+{
+	struct each_team_plan shared;
+	int rc = get_plan(e, &shared, limit);
+
+	if (rc < 0)
+		return rc;
+	if (is_final(e, shared))
+		return conclude(e);
+	if (rc == 1 || only_plans)
+		return STEP_GOES_ON;
+	if ((rc = watch_tried_pieces(e, limit)) < 0)
+		return rc;
+	if (rc == TRY_BEGUN)
+		return STEP_HAS_PIECE;
+	if (rc == TRY_BUSY && e->list.options.flags & PAXSHM_EACH_LEAVE && !each_team_stays(&e->team))
+		return STEP_ENDS;
+	if (rc == TRY_DONE && (rc = make_plan(e, &shared, is_fresh(e, shared) ? shared.n_checks + 1 : 1, limit)) < 0)
+		return rc;
+	return is_final(e, shared) ? conclude(e) : pause_while_idle(e, limit);
+}
+
+/* ---- the worker's loop ---- */
+
+static int enter_files(struct paxshm_each *e, struct wait_limit limit)
+{
+	paxshm_session *s = e->s;
+	int rc = e->team.s ? 0 : files_route(&s, "/", 1, &limit.deadline_ns);
+
+	if (rc == 0 && !e->team.s)
+		e->team.s = s;
+	return rc;
+}
+
+static int take_step(struct paxshm_each *e, bool only_plans, struct wait_limit limit)
+{
+	int rc = enter_files(e, limit);
+
+	if (rc < 0 || (!e->has_joined && (rc = each_team_join(&e->team, e->is_array, limit)) < 0))
+		return rc;
+	e->has_joined = true;
+	if (e->has_positions)
+		return take_from_cursor(e);
+	if ((rc = each_team_take_turn(&e->team, limit)) < 0)
+		return rc;
+	rc = use_turn(e, only_plans, limit);
+	each_team_end_turn(&e->team);
+	return rc;
+}
+
+/* A worker outlasts an outage of its lock service, and the loss of its turn. */
+static int take_steps(struct paxshm_each *e, bool only_plans, uint64_t deadline_ns)
+{
+	bool interrupted = false;
+	struct wait_limit limit = session_wait_limit(e->s, deadline_ns ? deadline_ns : NEVER, &interrupted);
+
+	e->has_verdict = e->probes_locks = false;
+	if (!e->list.n_pieces)
+		return conclude(e);
+	limit.outwaits_agent = true;
+	for (;;) {
+		int rc = atom_load_relaxed(&e->tally->stop);
+
+		if (rc == 0)
+			rc = take_step(e, only_plans, limit);
+		if (rc == STEP_GOES_ON && only_plans)
+			return rc;
+		if (rc == -ENETUNREACH || rc == -ESTALE || rc == -EAGAIN)
+			rc = pause_while_idle(e, limit);
+		if (rc != STEP_GOES_ON || (rc = wait_limit_over(limit)) < 0)
+			return rc;
+	}
+}
+
+int paxshm_each_prepare(paxshm_each *each)
+{
+	int rc = take_steps(each, true, 0);
+
+	return rc == STEP_GOES_ON ? 1 : rc;
+}
+
+static void describe(struct paxshm_each *e, uint32_t piece, uint32_t state, struct paxshm_piece *ret)
+{
+	*ret = (struct paxshm_piece){ .size = sizeof(*ret),
+				      .state = state,
+				      .index = e->list.indexes[piece],
+				      .number = piece + 1,
+				      .item = each_list_item(&e->list, piece),
+				      .output = each_list_output(&e->list, piece, e->output) };
+}
+
+int paxshm_each_next(paxshm_each *each, uint64_t deadline_ns, struct paxshm_piece *ret_piece)
+{
+	int rc = check(each);
+
+	if (rc < 0 || !ret_piece || ret_piece->size < sizeof(*ret_piece))
+		return rc < 0 ? rc : -EINVAL;
+	if (each->has_piece && (rc = paxshm_each_abandon(each, PAXSHM_PIECE_FAILED)) < 0)
+		return rc;
+	free_once(each);
+	if ((rc = take_steps(each, false, deadline_ns)) != STEP_HAS_PIECE)
+		return rc;
+	each_team_stop_staying(&each->team);
+	each->has_piece = true;
+	each->idle_since_ns = 0;
+	describe(each, each->current.piece, PAXSHM_PIECE_RUNNING, ret_piece);
+	return 1;
+}
+
+paxshm_once *paxshm_each_once(const paxshm_each *each)
+{
+	return each->current.once;
+}
+
+const struct paxshm_grant *paxshm_each_grant(const paxshm_each *each)
+{
+	return &each->current.grant;
+}
+
+struct each_progress paxshm_each_progress(const paxshm_each *each)
+{
+	return (struct each_progress){ .n_pieces = each->list.n_pieces,
+				       .n_begun = atom_load_relaxed(&each->tally->n_begun),
+				       .n_failed = atom_load_relaxed(&each->tally->n_failed) };
+}
+
+/* ---- the pieces that are not done ---- */
+
+/* The plan is this worker's own afterwards, so a later piece needs the team's again. */
+int paxshm_each_look(paxshm_each *each)
+{
+	bool interrupted = false;
+	struct wait_limit limit = { .deadline_ns = NEVER };
+	int rc = check(each);
+
+	if (rc < 0 || each->has_piece)
+		return rc < 0 ? rc : -EBUSY;
+	if (each->s)
+		limit = session_wait_limit(each->s, NEVER, &interrupted);
+	each->has_positions = each->has_verdict = false;
+	if (each->list.n_pieces && (rc = each_notes_list_all_users(&each->notes)) < 0)
+		return rc;
+	if ((rc = each_survey(&each->plan, &each->notes, false, limit)) < 0)
+		return rc;
+	each_plan_seal(&each->plan, 0);
+	each->has_verdict = each->probes_locks = true;
+	return (int)each->plan.n_undone;
+}
+
+/* A user who may not take the lock cannot tell, and then the note decides. */
+static int find_state(struct paxshm_each *e, uint32_t piece)
+{
+	struct each_history history = each_notes_history(&e->notes, piece);
+
+	if (e->probes_locks && history.may_be_running) {
+		int rc = e->s ? each_piece_is_locked(&e->list, e->s, piece) : 1;
+
+		if (wait_limit_ended(rc) || rc == -ENOTCONN || rc == -ENETUNREACH)
+			return rc;
+		if (rc != 0)
+			return PAXSHM_PIECE_RUNNING;
+	}
+	return history.has_failed ? PAXSHM_PIECE_FAILED : PAXSHM_PIECE_MISSING;
+}
+
+int paxshm_each_next_undone(paxshm_each *each, uint32_t *cursor, struct paxshm_piece *ret_piece)
+{
+	int rc = check(each);
+
+	if (rc < 0 || !each->has_verdict || !cursor || !ret_piece || ret_piece->size < sizeof(*ret_piece))
+		return rc < 0 ? rc : -EINVAL;
+	while (*cursor < each->plan.n_pieces && each->plan.marks[*cursor] == PLAN_DONE)
+		++*cursor;
+	if (*cursor >= each->plan.n_pieces)
+		return 0;
+	if ((rc = find_state(each, *cursor)) < 0)
+		return rc;
+	describe(each, (*cursor)++, (uint32_t)rc, ret_piece);
+	return 1;
+}

@@ -1,0 +1,163 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "lib/once/each_piece.h"
+
+#include "lib/base/print.h"
+#include "lib/file/file_key.h"
+#include "lib/locks/lock.h"
+#include "lib/private.h"
+
+/* ---- the lock ---- */
+
+/* The holder of a silent host has no pid. Only an acquire finds out whether that host still has its locks. */
+bool each_piece_has_holder(struct each_list *list, paxshm_session *s, uint32_t piece)
+{
+	char path[PATH_MAX], key[FILE_KEY_BYTES];
+	struct paxshm_who holder = PAXSHM_INIT(holder);
+	size_t len = (size_t)file_key_make(each_list_path(list, piece, path), key);
+
+	return paxshm_holder(s, key, len, 0, &holder) == 0 && holder.pid;
+}
+
+int each_piece_is_locked(struct each_list *list, paxshm_session *s, uint32_t piece)
+{
+	struct paxshm_acquire look = { .size = sizeof(look),
+				       .flags = PAXSHM_NOWAIT | ACQUIRE_ONLY_LOOKS,
+				       .mode = PAXSHM_PR,
+				       .no_quorum = PAXSHM_RETURN };
+	char path[PATH_MAX], key[FILE_KEY_BYTES];
+	paxshm_lock_handle *l;
+
+	if (each_piece_has_holder(list, s, piece))
+		return 1;
+	int rc = paxshm_file_key(each_list_path(list, piece, path), key);
+
+	if (rc < 0 || (rc = paxshm_lock_ref(s, key, (size_t)rc, &l)) < 0)
+		return rc;
+	if ((rc = paxshm_lock_acquire(l, &look, nullptr)) == 0)
+		(void)lock_undo(l);
+	paxshm_lock_unref(l);
+	return rc == -EBUSY ? 1 : rc;
+}
+
+/* ---- errors ---- */
+
+static bool is_passing(int rc)
+{
+	return rc == -EBUSY || rc == -ENETUNREACH || rc == -ESTALE || rc == -EAGAIN;
+}
+
+/* Other errors, such as a full disk, would hit every piece, so they stop the worker instead. */
+static bool is_fault_of_piece(const paxshm_once *once, int rc)
+{
+	switch (-rc) {
+	case EISDIR:
+	case ENOTEMPTY:
+	case ENOTDIR:
+	case ENOENT:
+	case EEXIST:
+	case EACCES:
+	case EPERM:
+	case ELOOP:
+	case ENAMETOOLONG:
+	case EINVAL: return true;
+	default: return once && paxshm_once_bad_input(once) && rc != -ENOMEM;
+	}
+}
+
+static void explain_refusal(const struct each_piece *p, struct each_list *list, int rc)
+{
+	const char *input = p->once ? paxshm_once_bad_input(p->once) : nullptr;
+	char output[PATH_MAX];
+
+	each_list_output(list, p->piece, output);
+	if (input)
+		print_error("paxshm: %s: %s, so %s was not made\n", input, once_input_problem(rc), output);
+	else if (rc == -EISDIR)
+		print_error("paxshm: %s: this directory was emptied, or was not made by paxshm, so its piece was not "
+			    "begun: %s\n",
+			    output, ONCE_MARKER_ADVICE);
+	else if (rc != -ENOTEMPTY) /* `once` has explained that. */
+		print_error("paxshm: %s: this output cannot be made: %s\n", output, strerror(-rc));
+}
+
+/* Takes an error of `once`, and returns as each_piece_try(). */
+static int judge_error(const struct each_piece *p, struct each_list *list, int rc)
+{
+	if (is_passing(rc))
+		return TRY_BUSY;
+	if (!is_fault_of_piece(p->once, rc))
+		return rc;
+	explain_refusal(p, list, rc);
+	return TRY_REFUSED;
+}
+
+/* ---- the attempt ---- */
+
+/* The run has begun the piece for the last time. That attempt may still be running, or may have been cancelled since,
+ * and then does not count. */
+static int judge_last_attempt(const struct each_piece *p, const struct each_notes *notes, paxshm_session *s)
+{
+	int rc = each_piece_is_locked(notes->list, s, p->piece);
+
+	if (rc != 0)
+		return rc > 0 ? TRY_BUSY : judge_error(p, notes->list, rc);
+	if ((rc = each_notes_count(notes, p->piece, 0)) < EACH_ATTEMPTS)
+		return rc < 0 ? rc : TRY_BUSY;
+	if (rc == EACH_ATTEMPTS)
+		print_error("paxshm: %s: this piece was killed %d times, so this run gives it up\n",
+			    each_list_item(notes->list, p->piece), EACH_ATTEMPTS);
+	return TRY_GIVEN_UP;
+}
+
+/* Another worker may have ended an attempt since the count was read, so it decides only under the lock. */
+static int begin(struct each_piece *p, const struct each_notes *notes, paxshm_session *s)
+{
+	const struct paxshm_acquire try = { .size = sizeof(try), .flags = PAXSHM_NOWAIT, .no_quorum = PAXSHM_RETURN };
+	int rc = entry_create_parents(paxshm_once_path(p->once));
+
+	p->grant = (struct paxshm_grant)PAXSHM_INIT(p->grant);
+	if (rc == 0)
+		rc = paxshm_once_acquire(p->once, s, &try, &p->grant, nullptr);
+	if (rc <= 0)
+		return rc == 0 ? TRY_DONE : judge_error(p, notes->list, rc);
+	int count = each_notes_count(notes, p->piece, 1);
+
+	if (count >= 0 && count <= EACH_ATTEMPTS)
+		return TRY_BEGUN;
+	(void)paxshm_once_conclude(p->once, ONCE_FAILED);
+	return count < 0 ? count : TRY_GIVEN_UP;
+}
+
+static int try_with_count(struct each_piece *p, const struct each_notes *notes, paxshm_session *s, int count)
+{
+	if (count == EACH_GIVEN_UP)
+		return TRY_GIVEN_UP;
+	int rc = each_list_new_once(notes->list, p->piece, &p->once);
+
+	if (rc == 0)
+		rc = paxshm_once_look(p->once);
+	if (rc <= 0)
+		return rc == 0 ? TRY_DONE : judge_error(p, notes->list, rc);
+	return count == EACH_ATTEMPTS ? judge_last_attempt(p, notes, s) : begin(p, notes, s);
+}
+
+/* The note is created first, so that no worker takes the list for finished while this one looks. */
+int each_piece_try(struct each_piece *p, const struct each_notes *notes, paxshm_session *s, uint32_t piece)
+{
+	int count = each_notes_count(notes, piece, 0), rc = 0;
+
+	if (count < 0)
+		return count;
+	*p = (struct each_piece){ .piece = piece };
+	int result = try_with_count(p, notes, s, count);
+
+	if (result == TRY_BEGUN)
+		return result;
+	if (result == TRY_DONE)
+		each_notes_remove(notes, piece);
+	if (result == TRY_GIVEN_UP || result == TRY_REFUSED)
+		rc = each_notes_give_up(notes, piece);
+	paxshm_once_free(p->once);
+	p->once = nullptr;
+	return rc < 0 ? rc : result;
+}

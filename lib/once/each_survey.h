@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * each_survey: finds out which pieces are done, without a lock. It lists a directory that has many outputs, and looks
+ * at an output as `once` does only if the listings leave a doubt.
+ *
+ * Used by: each.c.
+ */
+#ifndef PAXSHM_LIB_ONCE_EACH_SURVEY_H
+#define PAXSHM_LIB_ONCE_EACH_SURVEY_H
+
+#include "lib/once/each_plan.h"
+#include "lib/session/wait_limit.h"
+
+/* Sets the plan's marks, with the notes as they were last listed. A client's cache may show a finished output as
+ * absent. With `doubts_absence`, that is checked for each piece that this run has not given up. Returns 0, -ENOMEM, or
+ * as wait_limit_over(). */
+int each_survey(struct each_plan *plan, const struct each_notes *notes, bool doubts_absence, struct wait_limit limit);
+
+#endif
