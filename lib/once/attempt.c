@@ -107,7 +107,7 @@ static void fail(struct attempt *a)
 
 /* ---- before the work ---- */
 
-/* Deals with the output of an unfinished attempt. Returns 1 if it stays for this attempt, and otherwise 0 or an error. */
+/* Deals with the output of an unfinished attempt. Returns 1 if it stays, and otherwise 0 or an error. */
 static int take_over(struct attempt *a)
 {
 	const char *path = a->output.path;
@@ -148,8 +148,6 @@ static int begin_afresh(struct attempt *a, enum once_state state)
 	}
 	if (a->mode == ONCE_RESUME && *a->old)
 		saved_resume_partial(path, a->stamp);
-	if (a->has_store)
-		store_tidy(path);
 	return 1;
 }
 
@@ -191,8 +189,8 @@ int attempt_begin(struct attempt *a, enum once_state state)
 
 /* The record must outlast unwritten data. Callers without the lock read the output as soon as the record is gone, and
  * Lustre removes a name at once, but keeps a closed file's data in the node's cache, which an eviction discards. The
- * output is synced by itself first, because syncfs(2) reports no errors before Linux 5.8. A stamp needs no sync, because
- * a damaged one only causes a rebuild. */
+ * output is synced by itself first, because syncfs(2) reports no errors before Linux 5.8. A stamp needs no sync,
+ * because a damaged one only causes a rebuild. */
 void attempt_sync(struct attempt *a)
 {
 	struct once_stamp now;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * marker: the file that says that a directory is a finished output, and has its stamp. It lies inside the directory, and
- * so shares its fate. Only a link to a directory that the user cannot write gets one beside it.
+ * marker: the file that says that a directory is a finished output, and has its stamp. It lies inside the directory,
+ * and so shares its fate. Only a link to a directory that the user cannot write gets one beside it.
  */
 #ifndef PAXSHM_LIB_ONCE_MARKER_H
 #define PAXSHM_LIB_ONCE_MARKER_H

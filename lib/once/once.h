@@ -37,8 +37,8 @@ int paxshm_once_new(const char *path, const struct paxshm_inputs *from, enum onc
 /* Releases the locks if they are held. It accepts NULL. */
 void paxshm_once_free(paxshm_once *once);
 
-/* Looks at the output without a lock. On NFS, the answer may be as old as paxshm_once_new(). Returns an enum once_state,
- * of which only ONCE_IS_DONE is 0, or an error:
+/* Looks at the output without a lock. On NFS, the answer may be as old as paxshm_once_new(). Returns an enum
+ * once_state, of which only ONCE_IS_DONE is 0, or an error:
  *   -EISDIR          the output is a directory with neither a marker nor a record, or has been emptied
  *   -EACCES, -EROFS  the work is needed, and the output cannot be created
  *   others           from stat(2), or about the input that paxshm_once_bad_input() names */

@@ -19,7 +19,7 @@ int output_resolve(struct output *o, const char *path);
 /* Resolves the path anew, and renews what an NFS client knows of it, because another holder may have changed it. */
 int output_refresh(struct output *o);
 
-/* Returns as paxshm_once_look(), as of the last of the two calls above. Without a stamp, any finished output is done. */
+/* Returns as paxshm_once_look(), as of the last call above. Without a stamp, any finished output is done. */
 int output_look(struct output *o, struct once_stamp wanted);
 
 /* Marks the existing output, if it is a directory, and gives it a stamp. Returns 0 or -errno. */

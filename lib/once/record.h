@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * record: says that an attempt is unfinished. The work may create its output itself, so the output alone proves nothing.
+ * record: says that an attempt is unfinished. The work may create its output itself, so that alone proves nothing.
  * The record lies in a directory above the output. The work may remove it with that directory, and a container may not
  * see it, so it has an empty copy in the pool, which all who share the lock see.
  *

@@ -145,7 +145,6 @@ int saved_add_partial(const char *file, struct once_stamp resumable, char ret[EN
 	*ret = '\0';
 	if (delete_if_empty(file))
 		return 0;
-	(void)store_exists(file);
 	for (size_t i = 0; i < ARRAY_LEN(slots); i++)
 		remove_stamp(file, slots[i].stamp);
 	const struct slot *slot = free_slot(file);
@@ -185,20 +184,21 @@ static void prune(const char *file, const char *copy)
 void saved_prune(const char *file, const char *old)
 {
 	char copy[ENTRY_PATH_BYTES];
+	bool has_pruned = *old;
 
-	if (*old)
+	if (*old) {
 		prune(file, old);
-	if (!store_exists(file))
-		return;
-	if (*old)
 		remove_stamp(file, OLD_STAMP);
+	}
 	for (const struct slot *slot = slots; slot < slots + ARRAY_LEN(slots); slot++) {
 		if (store_find(file, slot->output, copy)) {
 			remove_stamp(file, slot->stamp);
 			prune(file, copy);
+			has_pruned = true;
 		}
 	}
-	store_tidy(file);
+	if (has_pruned)
+		store_tidy(file);
 }
 
 /* ---- the old output ---- */

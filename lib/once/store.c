@@ -275,8 +275,12 @@ static bool erase_stamp(const char *file, uid_t user)
 	char path[ENTRY_PATH_BYTES];
 	struct stat attributes;
 
-	return lstat(entry_path(file, user, STAMP_SUFFIX, path), &attributes) < 0 || unlink(path) == 0 ||
-	       errno == ENOENT;
+	if (lstat(entry_path(file, user, STAMP_SUFFIX, path), &attributes) < 0)
+		return true;
+	if (unlink(path) < 0)
+		return errno == ENOENT;
+	tidy(file, user);
+	return true;
 }
 
 /* A stamp that this user cannot erase is overruled by a newer, empty one. */

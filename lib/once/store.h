@@ -12,7 +12,7 @@
 #include "lib/once/entry.h"
 #include "lib/once/stamp.h"
 
-/* Returns whether a store exists. It renews what an NFS client knows of them, so it precedes store_find(). */
+/* Returns whether a store exists. It renews what an NFS client knows of them, so an attempt calls it first. */
 bool store_exists(const char *file);
 
 /* Returns whether a store that this user can write has the entry, and stores its path. */

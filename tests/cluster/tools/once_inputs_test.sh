@@ -121,7 +121,7 @@ test_survives_a_kill_at_each_step() {
 		for call in '/^rename' '/^unlink' '/^f?chmod'; do
 			n=0
 			while n=$((n + 1)); do
-				at=$(mktemp -d "exit $ending, ${call#/^} $n, XXX")
+				at="exit $ending, ${call#/^} $n" && mkdir "$at"
 				(cd "$at" && paxctl once --stamp 1 table -c 'echo old >table')
 				(cd "$at" && strace -f -o trace -e "trace=$call" -e "inject=$call:signal=KILL:when=$n" \
 					paxctl once --stamp 2 table -c "echo new >table; exit $ending") 2>err

@@ -63,7 +63,7 @@ static void stop(void)
 	rmdir(folder);
 }
 
-TestSuite(once_output, .init = start, .fini = stop, .timeout = 60);
+TestSuite(output, .init = start, .fini = stop, .timeout = 60);
 
 static int look(void)
 {
@@ -88,19 +88,19 @@ static void begin_anew(void)
 	cr_assert_eq(close(creat("out", 0600)), 0);
 }
 
-Test(once_output, an_output_that_goes_with_its_record_is_not_done)
+Test(output, an_output_that_goes_with_its_record_is_not_done)
 {
 	after_the_record = remove_output;
 	cr_expect_eq(look(), ONCE_IS_MISSING);
 }
 
-Test(once_output, the_output_of_the_next_attempt_is_not_done)
+Test(output, the_output_of_the_next_attempt_is_not_done)
 {
 	after_the_record = begin_anew;
 	cr_expect_eq(look(), ONCE_IS_MISSING);
 }
 
-Test(once_output, a_record_that_the_next_attempt_has_replaced_still_counts)
+Test(output, a_record_that_the_next_attempt_has_replaced_still_counts)
 {
 	begin_anew();
 	replaced = record.path;
@@ -112,7 +112,7 @@ static void set_aside(void)
 	cr_assert_eq(rename("out", "aside"), 0);
 }
 
-Test(once_output, a_link_that_is_set_aside_is_not_done)
+Test(output, a_link_that_is_set_aside_is_not_done)
 {
 	remove_output();
 	cr_assert(begin_attempt() == 0 && symlink("old", "out") == 0);
@@ -125,7 +125,7 @@ Test(once_output, a_link_that_is_set_aside_is_not_done)
 /* Never change this name: programs of other releases look for it. */
 #define COPY_OF_PATH ".paxshm-unfinished-44116e08cbf01bc0"
 
-Test(once_output, the_name_of_the_copy_is_fixed)
+Test(output, the_name_of_the_copy_is_fixed)
 {
 	cr_assert(setenv("PAXSHM_POOL", folder, 1) == 0 && rename("out", COPY_OF_PATH) == 0);
 	cr_expect_eq(record_find_and_remove("/no-such-folder/out"), 1);
@@ -135,7 +135,7 @@ Test(once_output, the_name_of_the_copy_is_fixed)
 /* Never change this name: programs of other releases look for it. */
 #define MARKER_OF_LINK ".paxshm-done-7935dbcc0e096b0b"
 
-Test(once_output, a_link_is_done_with_the_marker_beside_it)
+Test(output, a_link_is_done_with_the_marker_beside_it)
 {
 	cr_assert(unlink("out") == 0 && symlink("/usr", "out") == 0 && output_resolve(&looker, "out") == 0);
 	cr_expect_eq(look(), -EISDIR);
@@ -144,7 +144,7 @@ Test(once_output, a_link_is_done_with_the_marker_beside_it)
 	unlink(MARKER_OF_LINK);
 }
 
-Test(once_output, a_finished_output_may_change)
+Test(output, a_finished_output_may_change)
 {
 	remove_output();
 	cr_assert_eq(close(creat("out", 0600)), 0);
