@@ -4,6 +4,7 @@
 #include <errno.h>
 
 #include "lib/base/print.h"
+#include "lib/convention/socket_places.h"
 #include "lib/file/file_key.h"
 #include "lib/file/file_system.h"
 #include "lib/key/agent_grant.h"
@@ -210,12 +211,15 @@ static int lock_if_needed(const struct wait *w, paxshm_session *s, const char *k
 	return rc;
 }
 
-/* The first caller in the queue may be waiting for a lock that this one holds. */
+/* The first caller in the queue may be waiting for a lock that this one holds. A site's space has another name than
+ * the job's, so its enclosing locks cannot be recognised yet; but a node joins nothing there. */
 static bool must_skip_queue(paxshm_session *s, const char *key)
 {
 	size_t len = strlen(key);
 	uint64_t token;
 
+	if (s->deadlocks.n_enclosing && socket_places_expect_agent())
+		return true;
 	return deadlock_thread_holds(files_peek(s, key, len), key, len) || deadlock_is_enclosed(s, key, len, &token);
 }
 

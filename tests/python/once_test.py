@@ -5,7 +5,6 @@ import contextlib
 import os
 import pathlib
 import subprocess
-import time
 
 import paxshm
 from support import PATIENCE, TestCase, in_thread, on_host, wait_until, waiters
@@ -124,7 +123,8 @@ if not child:
             self.is_needed(inputs=[source])
         self.assertEqual(caught.exception.filename, str(source))
         source.write_text("first")
-        self.assertEqual([self.is_needed(inputs=x) for x in ([source], str(source), iter([source]))], [True, False, False])
+        forms = [source], str(source), iter([source])
+        self.assertEqual([self.is_needed(inputs=x) for x in forms], [True, False, False])
         self.assertEqual([self.is_needed(inputs=source, stamp=x) for x in "aab"], [True, False, True])
         with self.assertRaisesRegex(OSError, "input has changed"), paxshm.once(self.path, inputs=[source]) as _:
             source.write_text("second")

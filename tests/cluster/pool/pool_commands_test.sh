@@ -85,16 +85,29 @@ test_one_command_holds_keys_of_the_job_and_of_files() {
 	end_job "$test_case"
 }
 
-# reports_deadlock WORD…: runs "paxctl WORD… file" inside a `once` of that file.
-reports_deadlock() {
+test_reports_a_lock_inside_its_once() {
 	create_default_pool && begin_job
-	at n1 paxctl once file -- sh -c 'paxctl "$@" file -- true & echo $! >inner; wait' sh "$@" 2>err &
+	at n1 paxctl once file -- sh -c 'paxctl lock --file file -- true & echo $! >inner; wait' 2>err &
 	until_true 'the deadlock is reported' grep -q deadlock err
 	kill "$(cat inner)" && wait $!
 	end_job "$test_case"
 }
-test_reports_a_once_inside_its_own() { reports_deadlock once; }
-test_reports_a_lock_inside_its_once() { reports_deadlock lock --file; }
+
+# In the second part, another caller holds the job's queue, and waits for the lock around the refused one.
+test_refuses_a_once_inside_its_own_lock() {
+	create_default_pool && begin_job
+	status 'inside once' 64 at n1 paxctl once file -- paxctl once file -- true
+	at n1 paxctl lock --file file -c ': >held; until [ -e go ]; do sleep 0.05; done; paxctl once file -- true' 2>said &
+	outer=$!
+	until_true 'the lock is held' test -e held
+	at n2 paxctl once file -- true &
+	until_true 'the other caller joins the pool' has_joined n2
+	: >go
+	until_true 'the inner caller is refused' grep -q 'would wait for the paxctl around it' said
+	wait $outer
+	wait $! || fail 'the other caller fails'
+	end_job "$test_case"
+}
 
 test_scripts_and_values_use_a_file_in_a_job() {
 	create_default_pool && begin_job

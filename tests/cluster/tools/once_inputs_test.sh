@@ -84,7 +84,7 @@ test_rebuilds_a_directory() {
 	status 'notes' 0 paxctl once --stamp 3 tree -c 'mkdir tree; touch -d 2020-01-01 tree/table'
 	says 'notes' 'are in .*/.paxshm-once/tree.kept-1$'
 	is 'notes' .paxshm-once/tree.kept-1/notes mine
-	[ ! tree/.paxshm-done -nt tree/table ] || fail 'a purge would spare the marker'
+	[ -z "$(find tree -type f -newer tree/table)" ] || fail 'a purge would spare the marker'
 	rm tree/table
 	status 'an emptied directory' 64 paxctl once --stamp 3 tree -- false
 }
