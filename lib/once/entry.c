@@ -67,7 +67,7 @@ bool entry_is_empty(const char *path, const char *ignored)
 }
 
 /* A file that lacks a part of its text would mean something else, so it is removed. */
-int entry_create(const char *path, const char *text)
+static int create(const char *path, const char *text, bool is_for_all)
 {
 	int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666);
 	ssize_t len = (ssize_t)strlen(text);
@@ -75,6 +75,8 @@ int entry_create(const char *path, const char *text)
 
 	if (fd < 0)
 		return errno == EEXIST ? 0 : -errno;
+	if (is_for_all)
+		(void)fchmod(fd, 0644);
 	errno = ENOSPC; /* A short write sets none. */
 	if (len && write(fd, text, (size_t)len) != len)
 		rc = -errno;
@@ -83,6 +85,16 @@ int entry_create(const char *path, const char *text)
 	if (rc < 0)
 		(void)unlink(path);
 	return rc;
+}
+
+int entry_create(const char *path, const char *text)
+{
+	return create(path, text, *text != '\0');
+}
+
+int entry_create_for_all(const char *path, const char *text)
+{
+	return create(path, text, true);
 }
 
 int entry_remove(const char *path, const char *unused)

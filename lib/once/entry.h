@@ -22,9 +22,11 @@ const char *entry_parent(const char *path, char ret[ENTRY_PATH_BYTES]);
  * be NULL. */
 bool entry_is_empty(const char *path, const char *ignored);
 
-/* Each of these changes returns 0 or -errno. entry_create() leaves a file that exists as it is. */
+/* Each of these changes returns 0 or -errno. The first two leave a file that exists as it is. All can read a file
+ * with text, whatever the umask is, or a stamp would not count for colleagues, and would stop their cp or tar. */
 typedef int entry_change(const char *path, const char *argument);
 int entry_create(const char *path, const char *text);
+int entry_create_for_all(const char *path, const char *text); /* The same holds for an empty one. */
 int entry_remove(const char *path, const char *unused);
 /* Renames `from` to `path`, even if it is a read-only directory. */
 int entry_move_here(const char *path, const char *from);

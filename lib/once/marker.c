@@ -123,8 +123,6 @@ static int write_inside(const char *directory, struct once_stamp stamp, entry_ch
 	stamp_format(stamp, looks_empty(directory) ? ALWAYS_EMPTY : "", text);
 	int rc = entry_force(create, marker_inside(directory, marker), text);
 
-	if (rc == 0 && stamp.is_set) /* Whoever may use the directory must be able to read its stamp. */
-		(void)chmod(marker, 0644);
 	if (rc == 0)
 		age(directory, marker);
 	return rc;

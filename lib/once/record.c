@@ -66,18 +66,13 @@ static int create_in_nearest(struct record *r, const char *file, const char *tex
 	return rc;
 }
 
-/* An empty directory gets the record only as a last resort, because work such as `git clone` needs it empty. All can
- * read a record with text, or it would stop a colleague's cp or tar. */
+/* An empty directory gets the record only as a last resort, because work such as `git clone` needs it empty. */
 static int create(struct record *r, const char *file, struct once_stamp stamp)
 {
 	char text[STAMP_TEXT_BYTES];
 	int rc = create_in_nearest(r, file, stamp_format(stamp, "", text), true);
 
-	if (rc < 0)
-		rc = create_in_nearest(r, file, text, false);
-	if (rc == 0 && stamp.is_set)
-		(void)chmod(r->path, 0644);
-	return rc;
+	return rc < 0 ? create_in_nearest(r, file, text, false) : 0;
 }
 
 int record_ensure(struct record *r, const char *file, struct once_stamp stamp)

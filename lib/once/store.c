@@ -105,13 +105,19 @@ void store_follow_parent(const char *store)
 	if (lstat(store, &own) < 0 || own.st_uid != geteuid() || stat(entry_parent(store, directory), &parent) < 0)
 		return;
 	mode_t mode = parent.st_mode | S_IRWXU;
-	bool has_group = own.st_gid == parent.st_gid || lchown(store, (uid_t)-1, parent.st_gid) == 0;
+	bool has_group = own.st_gid == parent.st_gid;
 
 	if (mode == own.st_mode && has_group)
 		return;
+	int fd = open(store, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+
+	if (fd < 0)
+		return;
+	has_group = has_group || fchown(fd, (uid_t)-1, parent.st_gid) == 0;
 	if (!(mode & S_IWOTH) && (!has_group || (has_acl(directory) && !has_acl(store))))
 		mode &= ~(mode_t)S_IWGRP;
-	(void)chmod(store, mode & ALLPERMS);
+	(void)fchmod(fd, mode & ALLPERMS);
+	close(fd);
 }
 
 static const char *ignore_path(const char *store, char ret[ENTRY_PATH_BYTES])
@@ -213,11 +219,7 @@ int store_write_text(const char *path, const char *text)
 {
 	if (unlink(path) < 0 && errno != ENOENT)
 		return -errno;
-	int rc = entry_create(path, text);
-
-	if (rc == 0)
-		(void)chmod(path, 0644);
-	return rc;
+	return entry_create_for_all(path, text);
 }
 
 /* ---- the stamps of files ---- */
