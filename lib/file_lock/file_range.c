@@ -77,10 +77,10 @@ static struct range_request request_for(const struct paxshm_lock_handle *l, uint
 static struct range_request request_of_acquire(const struct paxshm_lock_handle *l, const struct paxshm_acquire *how)
 {
 	struct range_request request = request_for(l, l->file->mode);
-	bool has_time = !how->deadline_ns || sys_now_ns() + turn_waited_ns(&l->file->turn) < how->deadline_ns;
+	bool is_early = !how->deadline_ns || sys_now_ns() + turn_waited_ns(&l->file->turn) < how->deadline_ns;
 
 	request.turn = &l->file->turn;
-	request.may_yield = has_time && !(how->flags & (PAXSHM_NOWAIT | FILE_HAS_WAITED));
+	request.has_time = is_early && !(how->flags & (PAXSHM_NOWAIT | FILE_HAS_WAITED));
 	return request;
 }
 

@@ -12,6 +12,7 @@
 #include "lib/file_lock/hidden/holder_record.h"
 
 #define HOLDER_TEXT_BYTES 40u
+#define GRACE_NS (150 * NS_PER_S) /* a grace period usually has 90 s, and byte_range.c asks again only after 30 s */
 
 #define OTHERS_HAVE_LOCKS \
 	"another pool has locked this file with byte-range locks, which do not work here; when the jobs that lock " \
@@ -164,6 +165,12 @@ static int lack_byte_ranges(const struct range_hold *h, int cause, bool is_of_jo
 	return hidden_file_advise(obstacle->why, "rm", h->path);
 }
 
+/* The demand for holder files is never cleared, so a restart of the server must not cause it. */
+static bool outwaits_grace(const struct range_request *request)
+{
+	return request->turn && request->has_time && turn_waited_ns(request->turn) < GRACE_NS;
+}
+
 static int take(struct range_hold *h, int fd, const struct range_request *request, struct range_obstacle *obstacle)
 {
 	int locked = byte_range_lock(&h->range, fd);
@@ -182,6 +189,8 @@ static int take(struct range_hold *h, int fd, const struct range_request *reques
 		return lack_byte_ranges(h, locked, is_of_job, obstacle);
 	int rc = read_records(h, fd, &found);
 
+	if (rc == 0 && locked == -ETIMEDOUT && !found.needs_holder_files && outwaits_grace(request))
+		return lack_byte_ranges(h, locked, is_of_job, obstacle);
 	if (rc || (rc = announce(h, fd, has_range, &found)))
 		return rc;
 	if (has_range && !found.needs_holder_files)
@@ -233,7 +242,7 @@ static struct byte_range range_of(const struct lock_site *site, const struct ran
 		.permits = request->permits,
 		.permit = request->permit,
 		.is_shared = request->is_shared,
-		.looks_for_waiters = request->turn && request->may_yield && turn_yields(request->turn),
+		.looks_for_waiters = request->turn && request->has_time && turn_yields(request->turn),
 	};
 }
 

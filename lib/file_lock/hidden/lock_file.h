@@ -24,7 +24,7 @@ struct range_request {
 	bool only_tests;          /* it takes and writes nothing, and fails for any other service's holder */
 	unsigned permits, permit; /* a semaphore's limit, and the number of this holder's permit; otherwise 0 */
 	struct turn *turn;        /* NULL: the caller does not wait */
-	bool may_yield;           /* it has the time to leave a free file to an earlier waiter */
+	bool has_time;            /* to leave a free file to an earlier waiter, or to wait for a lock daemon */
 };
 
 struct range_obstacle {

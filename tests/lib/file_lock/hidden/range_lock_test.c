@@ -210,8 +210,8 @@ Test(range_lock, a_newcomer_yields_to_a_waiter_until_its_mark_expires)
 {
 	struct turn waiter = { 0 }, newcomer = { 0 }, latecomer = { 0 };
 	struct range_request waits = { below_top("a/b/f"), { SERVICE_POOL, 2, 0, "" }, .turn = &waiter };
-	struct range_request comes = { waits.path, { SERVICE_POOL, 1, 0, "" }, .turn = &newcomer, .may_yield = true };
-	struct range_request third = { waits.path, { SERVICE_POOL, 3, 0, "" }, .turn = &latecomer, .may_yield = true };
+	struct range_request comes = { waits.path, { SERVICE_POOL, 1, 0, "" }, .turn = &newcomer, .has_time = true };
+	struct range_request third = { waits.path, { SERVICE_POOL, 3, 0, "" }, .turn = &latecomer, .has_time = true };
 
 	cr_assert_eq(acquire(0, 1, WRITE), 0);
 	while (!waiter.process) {
@@ -496,7 +496,14 @@ Test(range_lock, a_lock_daemon_that_falls_silent_is_given_up, .timeout = 60)
 	stamp_of_turn(1, WRITE);
 	daemon_is_silent = true;
 	n_calls = 0;
-	cr_expect_eq(acquire(0, 1, WRITE), 0);
+	struct turn turn = { 0 };
+	struct range_request waits = {
+		below_top("a/b/f"), { SERVICE_POOL, 1, 0, "" }, .turn = &turn, .has_time = true
+	};
+
+	cr_expect_eq(range_lock_acquire(&waits, &locks[0], &obstacle), -EBUSY, "it does not outwait a grace period");
+	turn.begun_ns -= 150 * NS_PER_S;
+	cr_expect_eq(range_lock_acquire(&waits, &locks[0], &obstacle), 0);
 	cr_expect_eq(acquire(1, 2, WRITE), -EBUSY);
 	cr_expect_eq(acquire_file("a/b/g", 2, JOB, WRITE), -EBUSY, "a job has no holder files, and must wait");
 	cr_expect(obstacle.may_last && strstr(obstacle.why, "lock daemon"));
