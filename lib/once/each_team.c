@@ -253,7 +253,8 @@ static int await_turn(struct each_team *t, struct wait_limit limit, struct paxsh
 		return rc < 0 ? rc : -EAGAIN;
 	}
 	if (rc == -EBUSY || rc == -ENETUNREACH)
-		rc = acquire(t, key, (struct paxshm_acquire){}, at_most(limit, SLICE_NS), grant, &t->turn);
+		rc = acquire(t, key, (struct paxshm_acquire){}, at_most(limit, MIN(SLICE_NS, t->patience_ns)), grant,
+			     &t->turn);
 	return rc == -ETIMEDOUT && wait_limit_over(limit) == 0 ? -EAGAIN : rc;
 }
 

@@ -282,6 +282,26 @@ test_paxctl_names_a_holder_of_another_pool() {
 	exits 1 as $bob paxctl holder --file group/file
 }
 
+# The first user's failure must not keep the second from finishing the list, or from removing all of it.
+test_a_colleague_finishes_a_list() {
+	printf '%s\n' good bad >list
+	exits 1 as $ada paxctl each list 'group/{}' -- test good = {}
+	exits 1 as $bob paxctl each list 'group/{}'
+	prints '1 done, 0 running, 1 failed'
+	exits 0 as $bob paxctl job -- paxctl each -P 2 list 'group/{}' -- true
+	exits 0 as $bob rm -r group/.paxshm-each.$ada
+}
+
+test_jobs_without_a_home_share_a_list() {
+	seq 20 >list && chmod -R a-w "$here/$ada" && export PAXSHM_JOB_INTERFACE=lo
+	for job in 1 2; do
+		SLURM_JOB_ID=$job as $ada paxctl each list 'ada/out/{}' -c 'echo {} >>ada/runs' &
+		jobs[job]=$!
+	done
+	wait "${jobs[1]}" && wait "${jobs[2]}" || fail 'a job without a home has failed'
+	sort -n ada/runs | cmp -s - list || fail "the work ran for $(xargs <ada/runs)"
+}
+
 test_jobs_without_a_home_lock_files() {
 	chmod -R a-w "$here/$ada" && export PAXSHM_JOB_INTERFACE=lo
 	hold homeless as $ada paxctl job -- paxctl lock --file ada/store/file
