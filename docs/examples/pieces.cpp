@@ -1,13 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 // The processes that run this program share ten pieces of work.
+#include <fstream>
 #include <iostream>
-#include <paxshm.hpp>
+#include <paxshm_each.hpp>
 
 int main()
 {
-    // First skip the pieces that others have, then wait for them.
-    for (paxshm::seconds timeout : { paxshm::seconds(0), paxshm::forever })
-        for (int i = 0; i < 10; i++)
-            paxshm::call_once("done/" + std::to_string(i),
-                              [&] { std::cout << i << std::endl; }, timeout);
+    std::vector<std::string> items;
+    for (int i = 0; i < 10; i++)
+        items.push_back(std::to_string(i));
+
+    for (paxshm::piece &piece : paxshm::each(items, "squares/{}")) {
+        std::ofstream file(piece.output());
+        file << piece.index() * piece.index() << '\n';
+        file.close();
+        if (!file)
+            continue; // The piece has failed, and the end of the loop throws.
+        piece.done();
+        std::cout << piece.item() << std::endl;
+    }
 }

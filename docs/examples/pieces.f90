@@ -4,20 +4,21 @@ program pieces
   use paxshm
   implicit none
   type(paxshm_session) :: s
-  type(paxshm_once) :: once
+  type(paxshm_each) :: each
   type(paxshm_permit) :: writer
-  character(200) :: marker, why
-  integer :: piece, ierr
+  character(8) :: items(10)
+  integer :: i
 
+  write (items, '(i0)') (i, i = 0, 9)
   call paxshm_open(s)
-  do piece = 0, 9
-    write (marker, '(a, i0)') 'done/', piece
-    call paxshm_once_begin(s, marker, once, ierr, why, timeout=0)
-    if (ierr /= 0 .and. ierr /= PAXSHM_ETIMEDOUT) print '(a)', trim(why)
-    if (.not. once%needed) cycle  ! the piece is done, or another process has it
+  call paxshm_each_open(s, items, 'done/{}', each)
+  do
+    call paxshm_each_next(s, each)  ! stops the program if a piece has failed
+    if (.not. each%has_piece) exit
     call paxshm_acquire_permit(s, 'writers', 4, writer)
-    print '(i0, a, i0)', piece, ' goes to file ', writer%number
+    print '(2a, i0)', each%item, ' goes to file ', writer%number
     call paxshm_release_permit(s, writer)
-    call paxshm_once_end(s, once)
+    call paxshm_each_done(s, each)
   end do
+  call paxshm_each_close(s, each)
 end program

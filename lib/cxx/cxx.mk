@@ -2,7 +2,7 @@
 #
 # The C++ interface is only headers, so installing it needs no C++ compiler.
 
-CXX_HEADERS := paxshm.hpp paxshm_session.hpp paxshm_semaphore.hpp
+CXX_HEADERS := paxshm.hpp paxshm_session.hpp paxshm_semaphore.hpp paxshm_each.hpp
 
 .PHONY: install-cxx uninstall-cxx
 install-files: install-cxx

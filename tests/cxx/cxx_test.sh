@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# The C++ headers are clean under strict warnings, the programs of docs/cxx.md work as printed, and mutex.cpp passes.
+# The C++ headers are clean under strict warnings, the programs of docs/cxx.md work as printed, and the tests pass.
 # shellcheck disable=SC2086
 . tests/examples/installed.sh
 page=docs/cxx.md
@@ -17,12 +17,12 @@ waits_for_lock "$(pwd -P)/count.txt" ./count
 waits_for_other_job count.txt ./count || bad=1
 
 for program in store.cpp move.cpp device.cpp pieces.cpp serial.cpp tickets.cpp "$top/tests/cxx/mutex.cpp" \
-	"$top/tests/cxx/join.cpp" "$top/tests/cxx/wait.cpp"; do
+	"$top/tests/cxx/join.cpp" "$top/tests/cxx/wait.cpp" "$top/tests/cxx/each.cpp"; do
 	status "$program" 0 $CXX -std=c++17 $strict "$program" -o "$(basename "$program" .cpp)" $flags
 done
 if has_programs 'C++ with clang' clang++; then
 	status clang++ 0 clang++ -std=c++17 $strict -fsyntax-only $(pkg-config --cflags paxshm) \
-		"$top/tests/cxx/mutex.cpp"
+		"$top/tests/cxx/mutex.cpp" "$top/tests/cxx/each.cpp"
 fi
 
 status move.cpp 0 ./move
@@ -34,6 +34,7 @@ says 'store.cpp without an agent' "^paxshm: .*$work/none"
 status device.cpp 0 ./device
 says device.cpp '^using device 0$'
 shares_out_pieces ./pieces
+status each.cpp 0 timeout 100 ./each
 [ "$(./serial) $(./serial)" = '1 2' ] || fail 'serial.cpp does not count from 1'
 hands_out_tickets ./tickets
 joins_a_pool ./join

@@ -41,7 +41,7 @@ status paxshm.f90 0 $FC $strict -c "$src/paxshm.f90"
 # gfortran keeps some hidden variables in static memory, where threads would share them.
 ! nm paxshm.o | grep ' b ' || fail 'the module has static variables'
 for program in threads.f90 pieces.f90 tickets.f90 "$top/tests/fortran/module.f90" \
-	"$top/tests/fortran/join.f90" "$top/tests/fortran/wait.f90"; do
+	"$top/tests/fortran/join.f90" "$top/tests/fortran/wait.f90" "$top/tests/fortran/each.f90"; do
 	status "$program" 0 $FC $strict "$program" paxshm.o -o "$(basename "$program" .f90)" $flags
 done
 status wait.f90 0 env -C "$top" tests/cluster/spaces/spaces_wait_test.sh "$work/wait"
@@ -49,6 +49,7 @@ sed -n '/^not tried: /p' out
 status threads.f90 0 env OMP_NUM_THREADS=4 ./threads
 [ "$(sort -u out | grep -c '^writing with token')" = 4 ] || fail "four threads wrote: $(cat out)"
 shares_out_pieces ./pieces
+status each.f90 0 timeout 100 ./each
 hands_out_tickets ./tickets
 joins_a_pool ./join
 

@@ -38,3 +38,11 @@ paxshm.Lock(7)  # type: ignore[arg-type]
 lock.token = 7  # type: ignore[misc]
 paxshm.send("name:server", "text")  # type: ignore[arg-type]
 paxshm.holder("results.h5").pid  # type: ignore[union-attr]
+
+
+def pieces() -> pathlib.Path:
+    for text in paxshm.each(["a"], "out/{}"):
+        text.output.startswith(text.item)
+    for piece in paxshm.each(range(3), lambda number: pathlib.Path(str(number + 1))):
+        piece.item.upper()  # type: ignore[attr-defined]
+    return piece.output

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * file_holder: the list of the FileLocks and the blocks of once() that hold a file's lock. Each has a handle of its
- * own, so it excludes even its own thread, and claim.h does not know it. The GIL protects everything here.
+ * file_holder: the list of the FileLocks, blocks of once() and pieces of each() that hold a file's lock. Each has a
+ * handle of its own, so it excludes even its own thread, and claim.h does not know it. The GIL protects all of this.
  */
 #ifndef PAXSHM_LIB_PYTHON_EXTENSION_FILE_HOLDER_H
 #define PAXSHM_LIB_PYTHON_EXTENSION_FILE_HOLDER_H

@@ -7,6 +7,7 @@
 
 /* Add the types of each file. They return 0, or -1 with an exception. */
 int block_add_types(PyObject *module); /* must be called first */
+int each_add_type(PyObject *module);
 int file_lock_add_types(PyObject *module);
 int lock_add_types(PyObject *module);
 int multi_lock_add_type(PyObject *module);

@@ -2,7 +2,7 @@
 """The exceptions."""
 
 import errno
-from typing import Dict, Optional, Type
+from typing import Any, Dict, List, Optional, Type
 
 from ._records import Process
 
@@ -48,6 +48,12 @@ class NameTaken(Error):
     """A process has this name already."""
 
 
+class Incomplete(Error):
+    """A loop over each() has ended, and some pieces are not done."""
+
+    items: List[Any]  # of those pieces, in the order of the list
+
+
 class NotFoundTimeout(Timeout, NotFound):
     """A call has found no receiver until its timeout."""
 
@@ -73,6 +79,14 @@ _CLASSES: Dict[int, Type[Error]] = {
 
 def show_key(key: bytes) -> str:
     return repr(key.decode(errors="backslashreplace"))
+
+
+def make_incomplete(items: List[Any]) -> Incomplete:
+    shown = items[:10]
+    rest = f" and {len(items) - len(shown)} more" if len(items) > len(shown) else ""
+    error = Incomplete(errno.ENOMSG, f"these pieces are not done: {', '.join(map(repr, shown))}{rest}")
+    error.items = items
+    return error
 
 
 def make_error(code: int, reason: str, key: Optional[bytes], holder: Optional[Process], timed_out: bool) -> Error:
