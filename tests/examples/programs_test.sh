@@ -21,7 +21,7 @@ WRAP(int, fflush, (FILE *f), (f))
 WRAP(int, paxshm_reply, (paxshm_session *s, const struct paxshm_message *m, const void *b, size_t n), (s, m, b, n))
 END
 mkdir bin && PATH=$work/bin:$PATH
-for program in checkpoint queue ticket; do
+for program in checkpoint squares ticket; do
 	${CC:-cc} -O2 -Wall -Wextra -Wpedantic -Werror "$PAXCLUSTER_DIR/usr/share/doc/paxshm/examples/$program.c" faults.c \
 		-Wl,--wrap=fclose,--wrap=fflush,--wrap=paxshm_reply -o bin/$program $flags || exit 1
 done
@@ -34,7 +34,7 @@ job() {
 two_workers() { job 0 "$1 >a & $1 >b; wait \$!; sort -V a b"; }
 printed() { [ "$(cat out)" = "$1" ] || fail "printed $(cat out err), not $1"; }
 has_files() { [ "$(ls checkpoints | cut -d . -f 2 | xargs)" = "$1" ] || fail "not $1: $(ls checkpoints)"; }
-before_case() { mkdir checkpoints pieces && chmod 700 .; }
+before_case() { mkdir checkpoints && chmod 700 .; }
 
 test_checkpoint_continues_in_later_jobs() {
 	two_workers 'checkpoint 5'
@@ -55,31 +55,31 @@ test_checkpoint_refuses_a_higher_token() {
 	has_files complete
 }
 
-test_queue_works_in_each_job() {
+test_squares_works_in_each_job() {
 	for _ in 1 2; do
 		rm -f pieces/*
-		two_workers 'queue 10'
+		two_workers 'squares $(seq 0 9)'
 		printed "$(seq -f pieces/%g 0 9)"
 	done
-	job 0 'queue 10; ! paxctl value "$(pwd -P)/pieces"'
+	job 0 'squares $(seq 0 9); ! paxctl ls | grep each:.*cursor'
 	printed ''
 }
 
-test_queue_redoes_the_piece_of_a_killed_job() {
+test_squares_redoes_the_piece_of_a_killed_job() {
 	touch "$work/KILL.fclose"
-	job 137 'queue 4'
+	job 137 'squares 0 1 2 3'
 	[ -e pieces/0 ] && [ ! -s pieces/0 ] || fail 'the killed worker has left no partial file'
-	job 0 'queue 4 >/dev/null; cat pieces/* | xargs'
+	job 0 'squares 0 1 2 3 >/dev/null; cat pieces/* | xargs'
 	printed '0 1 4 9'
 }
 
-test_queue_waits_for_a_piece_in_progress() {
+test_squares_waits_for_a_piece_in_progress() {
 	touch "$work/STOP.fclose"
-	queue 3 &
+	squares 0 1 2 &
 	first=$!
 	until_true 'the first worker stops' is_stopped $first
-	PAXSHM_SOCKET=$two timeout $patience queue 3 >out 2>err &
-	until_true 'the second worker waits' sh -c 'paxctl why --file pieces/0 | grep -q "waits  *host host2"'
+	PAXSHM_SOCKET=$two timeout $patience squares 0 1 2 >out 2>err &
+	until_true 'the second worker does the other pieces' test -s pieces/2
 	kill -KILL $first
 	wait $! || fail 'the second worker has failed'
 	printed "$(printf 'pieces/%s\n' 1 2 0)"

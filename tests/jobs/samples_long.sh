@@ -17,7 +17,7 @@ after_failure() { typed "paxctl ls -w"; tail -n 5 slurm-*.out; }
 
 before_case() {
 	local lease=600
-	case $test_case in middle | cache | share | pieces | snakemake) lease=10 ;; esac
+	case $test_case in middle | cache | snakemake) lease=10 ;; esac
 	as-user sh -c 'echo $$ >server && exec paxctl serve --lease $0 "$PWD/pool"' $lease 2>server.log &
 	await grep serving server.log
 }
@@ -65,6 +65,12 @@ test_readme() {
 	cancels 1 "$(print_sample README.md array | sed s/1-500/1/)" '--file results.txt'
 }
 
+test_readme_each() {
+	endless align
+	echo s1 >samples.txt
+	cancels 1 "$(print_sample README.md each | sed 's/1-500/1/; s#out/#out.d/#')" '--file out.d/s1.bam'
+}
+
 test_tutorial_array() {
 	as-user touch tasks.txt
 	page=docs/jobs.md recipe array.sh
@@ -98,12 +104,9 @@ test_index() {
 		"--file ref.$(stat -Lc %s-%.9Y ref.fa).idx"
 }
 
-test_share() { cancels_script howto.md share.sh piece 6 '--file done/'{0..5}; }
-
-test_pieces() {
-	endless piece
-	cp "$top/docs/examples/pieces.sh" .
-	cancels 6 'sbatch pieces.sh' '--file done/'{0..5}
+test_each() {
+	seq 0 99 >items.txt
+	cancels_script howto.md each.sh piece 6 '--file done/'{0..5}
 }
 
 test_throttle() { cancels_script howto.md throttle.sh checkpoint 4 writers; }
