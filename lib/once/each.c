@@ -17,6 +17,8 @@
 static_assert(PAXSHM_INCOMPLETE == -ENOMSG && PAXSHM_TOO_MANY_FAILURES == -EBADE);
 
 #define NAP_NS (20 * NS_PER_MS) /* paxshm_cancel() ends a pause within this time. */
+#define QUICK_NS (50 * NS_PER_MS)
+#define BATCH_MAX 8u
 #define PAUSE_MIN_NS (2 * NS_PER_MS)
 #define PAUSE_MAX_NS (NS_PER_S / 2)
 
@@ -29,13 +31,21 @@ struct tally {
 	int32_t stop; /* All stop with this error, unless it is 0. */
 };
 
+/* The cursor has given these pieces to the worker. */
+struct batch {
+	uint32_t pieces[BATCH_MAX];
+	uint32_t n, n_taken;
+};
+
 struct paxshm_each {
 	paxshm_session *s; /* This is the caller's. The team has the one that serves the keys of files. */
 	struct each_list list;
 	struct each_notes notes;
 	struct each_plan plan;
 	struct each_team team;
+	struct batch batch;
 	struct each_piece current;
+	uint64_t begun_ns; /* The last piece began then. */
 	struct tally *tally;
 	char output[PATH_MAX];  /* This is the output of the piece that was described last. */
 	uint64_t idle_since_ns; /* The worker has had no piece since then; 0: it has just had one. */
@@ -242,20 +252,34 @@ static int try_piece(struct paxshm_each *e, uint32_t piece)
 	return result;
 }
 
+/* A step of the cursor costs a sync in a pool, so quick pieces are taken in batches. Each gets its note at once, which
+ * lets idle workers take it if an earlier one turns out to be slow. */
+static int reserve_batch(struct paxshm_each *e)
+{
+	uint32_t size = sys_now_ns() - e->begun_ns < QUICK_NS ? BATCH_MAX : 1, first;
+	int rc = each_team_advance(&e->team, e->plan.id, size, &first);
+
+	e->batch.n = e->batch.n_taken = 0;
+	if (rc < 0 || first == UINT32_MAX)
+		return rc;
+	for (uint32_t position = first; position < e->plan.n_undone && e->batch.n < size; position++)
+		e->batch.pieces[e->batch.n++] = each_plan_piece(&e->plan, position);
+	for (uint32_t i = 1; rc >= 0 && i < e->batch.n; i++)
+		rc = each_notes_count(&e->notes, e->batch.pieces[i], 0);
+	atom_store_relaxed(&e->tally->n_begun, e->list.n_pieces - e->plan.n_undone + MIN(first + 1, e->plan.n_undone));
+	return MIN(rc, 0);
+}
+
 static int take_from_cursor(struct paxshm_each *e)
 {
-	uint32_t position;
-	int rc = each_team_advance(&e->team, e->plan.id, &position);
+	int rc = e->batch.n_taken < e->batch.n ? 0 : reserve_batch(e);
 
 	if (rc < 0)
 		return rc;
-	e->has_positions = position < e->plan.n_undone;
-	if (position != UINT32_MAX)
-		atom_store_relaxed(&e->tally->n_begun,
-				   e->list.n_pieces - e->plan.n_undone + MIN(position + 1, e->plan.n_undone));
+	e->has_positions = e->batch.n > 0;
 	if (!e->has_positions)
 		return STEP_GOES_ON;
-	if ((rc = try_piece(e, each_plan_piece(&e->plan, position))) < 0)
+	if ((rc = try_piece(e, e->batch.pieces[e->batch.n_taken++])) < 0)
 		return rc;
 	return rc == TRY_BEGUN ? STEP_HAS_PIECE : STEP_GOES_ON;
 }
@@ -308,6 +332,7 @@ static int pause_while_idle(struct paxshm_each *e, struct wait_limit limit)
 static void adopt_plan(struct paxshm_each *e)
 {
 	e->has_positions = e->plan.n_undone > 0;
+	e->batch = (struct batch){};
 	atom_store_relaxed(&e->tally->n_begun, e->list.n_pieces - e->plan.n_undone);
 }
 
@@ -505,6 +530,7 @@ int paxshm_each_next(paxshm_each *each, uint64_t deadline_ns, struct paxshm_piec
 		return rc;
 	each_team_stop_staying(&each->team);
 	each->has_piece = true;
+	each->begun_ns = sys_now_ns();
 	each->idle_since_ns = 0;
 	describe(each, each->current.piece, PAXSHM_PIECE_RUNNING, ret_piece);
 	return 1;

@@ -17,6 +17,7 @@
 #define DIRECTORY_PREFIX ".paxshm-each."
 #define GIVEN_UP_SUFFIX ".failed"
 #define NOTE_NAME "%016" PRIx64 "-%016" PRIx64 "%s"
+#define BEGUN_LENGTH 1 /* The note of a piece that was ever begun is so much longer than its count. */
 #define CREATE_TRIES 8u
 /* Nothing else ends the note of an item that was removed from its list, because another list may have that item. */
 #define EXPIRY_S (30L * 24 * 60 * 60)
@@ -167,10 +168,28 @@ struct each_history each_notes_history(const struct each_notes *notes, uint32_t 
 			history.is_given_up |= notes->listed[i].run == notes->run;
 		}
 	}
-	history.is_tried = n_files > 0;
 	history.has_failed = n_given_up > 0;
 	history.may_be_running = n_files > 2 * n_given_up; /* A run that has given up has two files. */
 	return history;
+}
+
+static bool has_begun(const char *path)
+{
+	struct stat attributes;
+
+	return lstat(path, &attributes) == 0 && attributes.st_size > 0;
+}
+
+bool each_notes_is_tried(const struct each_notes *notes, uint32_t piece)
+{
+	char path[ENTRY_PATH_BYTES];
+
+	if (each_notes_history(notes, piece).has_failed)
+		return true;
+	for (size_t i = find_first(notes, piece); i < notes->n_listed && notes->listed[i].piece == piece; i++)
+		if (has_begun(note_path(notes, notes->listed[i], path)))
+			return true;
+	return false;
 }
 
 /* ---- changes ---- */
@@ -223,11 +242,11 @@ int each_notes_count(const struct each_notes *notes, uint32_t piece, int by)
 	if (fd < 0)
 		return fd;
 	int rc = fstat(fd, &attributes) < 0 ? -errno : 0;
-	int count = (int)MIN(attributes.st_size, EACH_GIVEN_UP);
+	int count = (int)MIN(MAX(attributes.st_size - BEGUN_LENGTH, 0), EACH_GIVEN_UP);
 
 	if (rc == 0 && by && count < EACH_GIVEN_UP) {
 		count = MIN(MAX(count + by, 0), EACH_GIVEN_UP);
-		rc = ftruncate(fd, count) < 0 ? -errno : 0;
+		rc = ftruncate(fd, BEGUN_LENGTH + count) < 0 ? -errno : 0;
 	}
 	close(fd);
 	return rc < 0 && rc != -ESTALE ? each_notes_fail(path, rc) : count;
@@ -271,10 +290,11 @@ void each_notes_restart_run(struct each_notes *notes)
 
 		if (note.run != notes->run)
 			continue;
+		note_path(notes, note, path);
 		if (note.is_given_up)
-			(void)unlink(note_path(notes, note, path));
-		else
-			(void)!truncate(note_path(notes, note, path), 0);
+			(void)unlink(path);
+		else if (has_begun(path))
+			(void)!truncate(path, BEGUN_LENGTH);
 	}
 }
 

@@ -34,7 +34,6 @@ struct each_notes {
 
 /* This is what the last listing has shown of one piece. */
 struct each_history {
-	bool is_tried;
 	bool is_given_up; /* by this run */
 	bool has_failed;  /* in any run */
 	bool may_be_running;
@@ -47,6 +46,9 @@ void each_notes_release(struct each_notes *notes);
 int each_notes_list(struct each_notes *notes);
 int each_notes_list_all_users(struct each_notes *notes);
 struct each_history each_notes_history(const struct each_notes *notes, uint32_t piece);
+
+/* Returns whether any run has begun the piece. It looks at the notes that the last listing has shown. */
+bool each_notes_is_tried(const struct each_notes *notes, uint32_t piece);
 
 /* Adds `by` to this run's count, which may be 0 or -1, and returns the new count or an error. It creates the note. */
 int each_notes_count(const struct each_notes *notes, uint32_t piece, int by);

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "lib/once/each_piece.h"
 
+#include <unistd.h>
+
 #include "lib/base/print.h"
 #include "lib/file/file_key.h"
 #include "lib/locks/lock.h"
@@ -113,7 +115,9 @@ static int judge_last_attempt(const struct each_piece *p, const struct each_note
 static int begin(struct each_piece *p, const struct each_notes *notes, paxshm_session *s)
 {
 	const struct paxshm_acquire try = { .size = sizeof(try), .flags = PAXSHM_NOWAIT, .no_quorum = PAXSHM_RETURN };
-	int rc = entry_create_parents(paxshm_once_path(p->once));
+	char parent[ENTRY_PATH_BYTES];
+	const char *path = paxshm_once_path(p->once);
+	int rc = access(entry_parent(path, parent), F_OK) == 0 ? 0 : entry_create_parents(path);
 
 	p->grant = (struct paxshm_grant)PAXSHM_INIT(p->grant);
 	if (rc == 0)

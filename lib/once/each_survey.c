@@ -295,7 +295,7 @@ static int mark_pieces(struct survey *s, struct each_plan *plan, const struct ea
 		if (rc)
 			plan->marks[piece] = PLAN_DONE;
 		else
-			plan->marks[piece] = history.is_tried ? PLAN_TRIED : PLAN_UNTRIED;
+			plan->marks[piece] = each_notes_is_tried(notes, piece) ? PLAN_TRIED : PLAN_UNTRIED;
 		rc = step(s);
 	}
 	return rc;

@@ -114,13 +114,13 @@ int each_team_publish(struct each_team *t, struct each_team_plan plan, struct ea
 	return rc == 0 && plan.n_undone ? set_cursor(t, plan.id, "0") : rc;
 }
 
-int each_team_advance(struct each_team *t, uint64_t plan, uint32_t *ret_position)
+int each_team_advance(struct each_team *t, uint64_t plan, uint32_t n, uint32_t *ret_position)
 {
 	char key[KEY_BYTES];
 	int64_t position = -1;
 
 	make_key(t, "cursor", plan, key);
-	int rc = paxshm_count(t->s, key, strlen(key), 1, sys_now_ns() + t->patience_ns, &position);
+	int rc = paxshm_count(t->s, key, strlen(key), n, sys_now_ns() + t->patience_ns, &position);
 
 	if (rc == -ETIMEDOUT || rc == -ECONNRESET)
 		return -EAGAIN;

@@ -54,9 +54,9 @@ void each_team_end_turn(struct each_team *t);
 int each_team_read_plan(struct each_team *t, struct each_team_plan *ret);
 int each_team_publish(struct each_team *t, struct each_team_plan plan, struct each_team_plan old);
 
-/* Takes the next position of a plan. It is UINT32_MAX if the plan was replaced. After an error, a position may have
- * been skipped. */
-int each_team_advance(struct each_team *t, uint64_t plan, uint32_t *ret_position);
+/* Takes the next `n` positions of a plan, and stores the first. That is UINT32_MAX if the plan was replaced. After an
+ * error, they may have been skipped. */
+int each_team_advance(struct each_team *t, uint64_t plan, uint32_t n, uint32_t *ret_position);
 
 /* Returns whether this worker is the one of its run that stays. */
 bool each_team_stays(struct each_team *t);

@@ -3,7 +3,7 @@
 #
 # paxctl each: lists, fields, runs and their failures, idle workers, the report, and the cost of more workers.
 # tests/jobs/users_test.sh has the cases with pools, jobs and two users.
-# shellcheck disable=SC2016,SC2317
+# shellcheck disable=SC1083,SC2016,SC2094,SC2317
 set -u
 
 . tests/common.sh
@@ -14,7 +14,7 @@ unset "${!SLURM_@}"
 is() { [ "$(paste -sd ' ' "$2")" = "$3" ] || fail "$1: $2 has $(paste -sd ' ' "$2"), not $3"; } # is WHAT FILE TEXT
 in_array() { SLURM_JOB_ID=$1$2 SLURM_ARRAY_JOB_ID=$1 SLURM_ARRAY_TASK_ID=$2 "${@:3}"; }       # in_array ID TASK COMMAND...
 is_tidy() { [ -z "$(find . -name '.paxshm-each*')" ] || fail "$1: $(find . -path '*/.paxshm-each*') stays"; }
-ends_with() { wait "$2" && set -- "$@" 0 || set -- "$@" $?; [ "$3" = "$4" ] || fail "$1: exit $4, not $3"; } # WHAT PID STATUS
+succeeds() { wait "$2" || fail "$1: exit $?"; }                                                # succeeds WHAT PID
 # The command of a piece waits until the file "go" exists.
 GATE='echo {} >>runs; touch began.{}; until [ -e go ]; do sleep 0.02; done'
 
@@ -28,7 +28,7 @@ test_shares_the_pieces_and_waits_for_all() {
 	done
 	until_true 'three pieces run' test -e began.1 -a -e began.2 -a -e began.3
 	touch go
-	for worker in "${workers[@]}"; do ends_with 'a worker' "$worker" 0; done
+	for worker in "${workers[@]}"; do succeeds 'a worker' "$worker"; done
 	sort -n runs | cmp -s - list || fail "the work ran for $(xargs <runs)"
 	status 'finished work' 0 paxctl each list 'made/deep/{}' -- false
 	is_tidy 'finished work'
@@ -41,7 +41,7 @@ test_runs_several_pieces_at_once() {
 	status 'the report' 1 paxctl each list 'made/{}'
 	says 'the report' '0 done, 3 running, 0 failed, 2 missing'
 	touch go
-	ends_with 'the worker' $! 0
+	succeeds 'the worker' $!
 }
 
 test_tries_a_failed_piece_once_in_each_run() {
@@ -109,6 +109,19 @@ test_idle_workers_redo_a_killed_piece_or_leave() {
 	wait
 	is 'one worker stays' runs 'long long again'
 	is 'idle workers' ended '0 0 0'
+}
+
+# After the quick first piece, the worker takes the others together.
+test_a_slow_piece_does_not_hold_up_its_batch() {
+	seq 6 >list
+	paxctl each list 'made/{}' -c "[ {} != 2 ] || { $GATE; }" &
+	first=$!
+	until_true 'the slow piece runs' test -e began.2
+	paxctl each list 'made/{}' -- true &
+	until_true 'the other pieces are done' test -e made/3 -a -e made/6
+	touch go
+	succeeds 'the first worker' $first
+	succeeds 'the second worker' $!
 }
 
 test_a_new_run_ignores_the_cursor_of_killed_workers() {
@@ -235,7 +248,7 @@ test_shows_progress_only_on_a_terminal() {
 	TERM=xterm script -qfec "paxctl each list 'made/{}' -c '$GATE'" screen >/dev/null </dev/null &
 	until_true 'the line appears' grep -q '1 of 3 begun' screen
 	touch go
-	ends_with 'on a terminal' $! 0
+	succeeds 'on a terminal' $!
 	status 'in a log' 0 env TERM=xterm paxctl each list 'other/{}' -- true
 	[ ! -s err ] || fail "a log has $(cat err)"
 }
