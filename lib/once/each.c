@@ -476,7 +476,15 @@ static int take_step(struct paxshm_each *e, bool only_plans, struct wait_limit l
 	return rc;
 }
 
-/* A worker outlasts an outage of its lock service, and the loss of its turn. */
+/* A worker outlasts an outage of its lock service, the loss of its turn, and an agent that is slow to answer, as after
+ * a suspension of the job. */
+static bool is_passing(const struct paxshm_each *e, int rc)
+{
+	if (rc == -ENOTCONN)
+		return e->team.s && !session_poll_ended(e->team.s);
+	return rc == -ENETUNREACH || rc == -ESTALE || rc == -EAGAIN;
+}
+
 static int take_steps(struct paxshm_each *e, bool only_plans, uint64_t deadline_ns)
 {
 	bool interrupted = false;
@@ -493,7 +501,7 @@ static int take_steps(struct paxshm_each *e, bool only_plans, uint64_t deadline_
 			rc = take_step(e, only_plans, limit);
 		if (rc == STEP_GOES_ON && only_plans)
 			return rc;
-		if (rc == -ENETUNREACH || rc == -ESTALE || rc == -EAGAIN)
+		if (is_passing(e, rc))
 			rc = pause_while_idle(e, limit);
 		if (rc != STEP_GOES_ON || (rc = wait_limit_over(limit)) < 0)
 			return rc;

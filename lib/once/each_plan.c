@@ -38,10 +38,10 @@ uint32_t each_plan_piece(struct each_plan *plan, uint32_t position)
 	if (position < plan->n_passed)
 		plan->n_steps = plan->n_passed = 0;
 	for (; plan->n_passed <= position; plan->n_steps++) {
-		enum each_mark wanted = plan->n_steps < plan->n_pieces ? PLAN_UNTRIED : PLAN_TRIED;
+		bool is_first_pass = plan->n_steps < plan->n_pieces;
 
-		piece = plan->n_steps % plan->n_pieces;
-		if (plan->marks[piece] == wanted)
+		piece = is_first_pass ? plan->n_steps : plan->n_steps - plan->n_pieces;
+		if (plan->marks[piece] == (is_first_pass ? PLAN_UNTRIED : PLAN_TRIED))
 			plan->n_passed++;
 	}
 	return piece;

@@ -31,12 +31,15 @@ static int append(struct reading *r, char byte)
 	struct item_list *list = r->list;
 
 	if (list->len == r->capacity) {
-		r->capacity = MAX(2 * r->capacity, 4096);
-		char *larger = realloc(list->text, r->capacity);
+		size_t capacity = MAX(2 * r->capacity, 4096);
+		char *larger = realloc(list->text, capacity);
 
-		if (!larger)
-			return fail(r->name, -ENOMEM);
+		if (!larger) {
+			(void)fail(r->name, -ENOMEM);
+			return EXIT_OS;
+		}
 		list->text = larger;
+		r->capacity = capacity;
 	}
 	list->text[list->len++] = byte;
 	return 0;
