@@ -7,7 +7,6 @@ reason, a piece has only a weak reference to it, and no frame that a traceback c
 
 import numbers
 import os
-import pathlib
 import weakref
 from typing import Any, Callable, Generic, Iterable, List, Optional, Tuple, TypeVar, Union, overload
 
@@ -85,10 +84,9 @@ def _spell(item: object, allows_any: bool) -> bytes:
     return text
 
 
-def _in_type_of(pattern: Key, path: bytes) -> Any:
-    if isinstance(pattern, pathlib.PurePath):
-        return type(pattern)(os.fsdecode(path))
-    return path if isinstance(os.fspath(pattern), bytes) else os.fsdecode(path)
+def _in_type_of(pattern: Any, path: bytes) -> Any:
+    text = path if isinstance(os.fspath(pattern), bytes) else os.fsdecode(path)
+    return type(pattern)(text)
 
 
 class each(Generic[_Item, _Path]):
