@@ -100,8 +100,7 @@ test_cache() {
 
 test_index() {
 	touch ref.fa
-	options=--array=1 cancels_script howto.md index.sh build 1 '--file ref.fa' \
-		"--file ref.$(stat -Lc %s-%.9Y ref.fa).idx"
+	options=--array=1 cancels_script howto.md index.sh build 1 '--file ref.fa' '--file ref.idx'
 }
 
 test_each() {
