@@ -86,6 +86,20 @@ test_does_not_count_the_attempt_of_a_signalled_worker() {
 	[ "$(wc -l <runs)" = 8 ] || fail "signalled workers have begun $(xargs <runs)"
 }
 
+# A batch script leads its session. The kernel would hang up its process group if the end of a command orphaned that.
+test_a_stopped_worker_is_not_hung_up() {
+	has_programs 'a worker that leads its session' setsid || return 0
+	seq 3 >list
+	setsid -w sh -c 'echo $$ >pid; exec "$@"' - paxctl each list 'made/{}' -c "$GATE" &
+	until_true 'the first piece runs' test -e began.1
+	kill -STOP "$(cat pid)"
+	until_true 'the worker is stopped' is_stopped "$(cat pid)"
+	touch go
+	until_true 'the work goes on or ends' sh -c '[ -e began.3 ] || [ ! -e "/proc/$(cat pid)" ]'
+	kill -CONT "$(cat pid)"
+	succeeds 'the worker' $!
+}
+
 test_a_broken_worker_stops() {
 	seq 6 >list
 	status 'no program' 127 in_array 7 1 paxctl each list 'made/{}' -- ./absent
