@@ -123,7 +123,7 @@ static int take_over(struct attempt *a)
 	}
 	if (earlier.lingers && (is_same_work || !a->stamp.is_set)) {
 		print_error("paxshm: %s: the work has succeeded, but was killed while it waited for its background "
-			    "processes. If the output is complete, repeat the line with -- true as its command; "
+			    "processes. If the output is complete, " ONCE_ACCEPT_ADVICE "; "
 			    "otherwise remove the output. If the work leaves a server running, add -o\n",
 			    path);
 		return -ENOTEMPTY;
@@ -221,7 +221,7 @@ static int fail_without_output(struct attempt *a)
 	bool may_return = *a->partial && !*a->old && stamp_equals(a->partial_stamp, a->stamp);
 
 	if (may_return && entry_move_here(path, a->partial) == 0) {
-		advice = ", so the earlier output was moved back; to accept that, repeat the line with -- true";
+		advice = ", so the earlier output was moved back; to accept that, " ONCE_ACCEPT_ADVICE;
 		store_tidy(path);
 	} else if (!*a->partial && !*a->old) {
 		advice = "; for a marker, leave out --clean";

@@ -8,6 +8,8 @@
 #define ONCE_QUEUE "once:" /* The callers of one job queue at this prefix and the file's key. */
 #define ONCE_MARKER ".paxshm-done"
 #define ONCE_MARKER_ADVICE "name a file in it, remove it or, if it is complete, create " ONCE_MARKER " in it"
+/* It names the command, because paxctl each with `true` would accept all other pieces, too. */
+#define ONCE_ACCEPT_ADVICE "run paxctl once FILE -- true, with the same --input and --stamp"
 #define ONCE_UNRECORDED 1
 
 enum once_mode {

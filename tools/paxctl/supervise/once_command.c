@@ -95,7 +95,7 @@ static enum once_command_result mark_as_done(paxshm_once *once, const char *stop
 
 	if (stopped_by) {
 		print_error("paxctl: %s: the work does not count as done, because the command got %s; if it is "
-			    "complete, repeat the line with -- true as its command\n",
+			    "complete, " ONCE_ACCEPT_ADVICE "\n",
 			    path, stopped_by);
 		(void)paxshm_once_conclude(once, if_not);
 		return ONCE_COMMAND_UNMARKED;
