@@ -151,6 +151,16 @@ static int begin_afresh(struct attempt *a, enum once_state state)
 	return 1;
 }
 
+/* Nothing tells whether earlier work has made the link, or has written through it. In the first case the target may be
+ * raw data, so it must neither be moved, nor get a stamp with which a later rebuild would move it. */
+static int refuse_link(const struct output *o)
+{
+	print_error("paxshm: %s: this link leads to %s, which has no stamp and may not be the work's output; if the work "
+		    "makes the link, remove the link, and otherwise name its target\n",
+		    o->link, o->path);
+	return -ENOTEMPTY;
+}
+
 /* Returns as attempt_begin(). */
 static int prepare_files(struct attempt *a, enum once_state state)
 {
@@ -163,6 +173,8 @@ static int prepare_files(struct attempt *a, enum once_state state)
 			return rc;
 		state = rc;
 	}
+	if (state == ONCE_IS_OUTDATED && *a->output.link && !a->output.stamp.is_set)
+		return refuse_link(&a->output);
 	if (state == ONCE_IS_OUTDATED && a->mode == ONCE_ACCEPT)
 		return output_mark(&a->output, a->stamp);
 	return begin_afresh(a, state);

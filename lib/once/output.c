@@ -38,8 +38,12 @@ static void stay_at_own_link(struct output *o, const char *path, const char *nam
 
 	if (snprintf(link + len, sizeof(link) - len, "/%s", name) >= (int)(sizeof(link) - len))
 		return;
-	if (strcmp(link, o->path) != 0 && (record_exists(link) > 0 || read_stamp(link).is_set))
+	if (strcmp(link, o->path) == 0)
+		return;
+	if (record_exists(link) > 0 || read_stamp(link).is_set)
 		memcpy(o->path, link, sizeof(o->path));
+	else
+		memcpy(o->link, link, sizeof(o->link));
 }
 
 int output_resolve(struct output *o, const char *path)

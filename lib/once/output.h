@@ -10,6 +10,7 @@
 struct output {
 	char path[PATH_MAX];     /* It is resolved, so that it means the same file after a chdir(). */
 	char given[PATH_MAX];    /* This is the path that output_resolve() got, which may be a link. */
+	char link[PATH_MAX];     /* This link was followed to `path`; "" if the output was named itself. */
 	struct stat seen;        /* The file was so before its directories were refreshed; zeros if it was absent. */
 	struct once_stamp stamp; /* The finished output has this stamp, after a look that has wanted one. */
 };

@@ -101,6 +101,26 @@ test_rebuilds_a_link_and_a_marker() {
 	needed_for 'a marker after a failed rebuild' marker
 }
 
+test_leaves_the_target_of_a_link_without_a_stamp() {
+	mkdir raw raw/tree && echo 1 >raw/file && echo 1 >raw/tree/a
+	for name in file tree; do
+		status "a link to a $name" 0 paxctl once $name -- ln -s raw/$name $name
+		for command in false true; do
+			status "a first stamp, $command" 71 paxctl once --stamp 2 $name -- $command
+			says "a first stamp, $command" "/$name: this link leads to .*/raw/$name,"
+		done
+		rm $name
+		status 'the remedy' 0 paxctl once --stamp 2 $name -- ln -s raw/$name $name
+	done
+	[ "$(cat raw/file raw/tree/a | xargs)" = '1 1' ] || fail "a target has moved: $(ls -AR)"
+
+	ln -s raw/made through
+	for stamp in 1 2; do
+		status 'work that writes through a link' 0 paxctl once --stamp $stamp through -c "echo $stamp >>through"
+		is 'work that writes through a link' raw/made $stamp
+	done
+}
+
 test_resumes_only_the_same_work() {
 	status 'stamp 1' 3 paxctl once --resume --stamp 1 run -c 'echo a >>run; exit 3'
 	status 'stamp 2' 3 paxctl once --resume --stamp 2 run -c 'echo b >>run; exit 3'
