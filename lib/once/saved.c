@@ -49,8 +49,8 @@ static bool has_counterpart(const char *output, const char *below)
 	return lstat(path, &attributes) == 0;
 }
 
-/* Deletes each file of a copy that `output` has too, or each file if that is NULL, and then the empty directories.
- * Returns whether nothing is left. */
+/* Deletes each file of a copy that `output` has too, and then the empty directories. Returns whether nothing is
+ * left. */
 static bool delete_files(char *copy, const char *output)
 {
 	FTS *walk = open_walk(copy);
@@ -64,7 +64,7 @@ static bool delete_files(char *copy, const char *output)
 				(void)chmod(entry->fts_path, entry->fts_statp->st_mode | S_IRWXU);
 		} else if (entry->fts_info == FTS_DP) {
 			(void)rmdir(entry->fts_path);
-		} else if (!output || has_counterpart(output, entry->fts_path + len)) {
+		} else if (has_counterpart(output, entry->fts_path + len)) {
 			(void)unlink(entry->fts_path);
 		}
 	}
@@ -123,7 +123,8 @@ static void remove_stamp(const char *file, const char *suffix)
 
 /* ---- partial output ---- */
 
-/* Returns a free slot. If both are taken, it deletes the smaller copy, and keeps what cannot be deleted of that. */
+/* Returns a free slot. If both are taken, the smaller copy must go. Those of its files are kept that are neither in
+ * the larger copy nor in the partial output that will take its place. */
 static const struct slot *free_slot(const char *file)
 {
 	char copies[ARRAY_LEN(slots)][ENTRY_PATH_BYTES], kept[ENTRY_PATH_BYTES];
@@ -132,9 +133,11 @@ static const struct slot *free_slot(const char *file)
 		if (!store_find(file, slots[i].output, copies[i]))
 			return &slots[i];
 	size_t smaller = size_of(copies[0]) < size_of(copies[1]) ? 0 : 1;
+	char *copy = copies[smaller];
+	bool is_gone = delete_files(copy, copies[1 - smaller]) || delete_files(copy, file);
 
-	if (!delete_files(copies[smaller], NULL))
-		(void)keep(copies[smaller], copies[smaller], kept);
+	if (!is_gone && keep(copy, copy, kept) == 0)
+		print_error("paxshm: %s: files that only an earlier attempt had are in %s\n", file, kept);
 	return &slots[smaller];
 }
 

@@ -4,7 +4,7 @@
  *
  *	NAME.old             the finished output, during its rebuild
  *	NAME.partial-1, -2   the outputs of unfinished attempts: the latest one, and the largest before it
- *	NAME.kept-N          what a success has not replaced of them. Only the user deletes these.
+ *	NAME.kept-N          the files of them that nothing has replaced. Only the user deletes these.
  *
  * The suffix -stamp names the file with the stamp of such an entry. All functions need the output's lock, and `file` is
  * its resolved path. Those that return an int return 0 or -errno.

@@ -121,6 +121,18 @@ test_leaves_the_target_of_a_link_without_a_stamp() {
 	done
 }
 
+test_keeps_files_that_no_attempt_replaces() {
+	status 'the first attempt' 3 paxctl once tree -c 'mkdir tree; echo 1 >tree/a; exit 3'
+	echo mine >tree/notes
+	for size in 10 20 30; do
+		status "attempt $size" 3 paxctl once tree -c "mkdir tree; seq $size >tree/a; exit 3"
+		says "attempt $size" 'a success deletes what it replaces'
+	done
+	says 'a third copy' 'are in .*/.paxshm-once/tree.kept-1$'
+	status 'a success' 0 paxctl once tree -c 'mkdir tree; echo whole >tree/a'
+	[ "$(cat .paxshm-once/*/*)" = mine ] || fail "the attempts have left: $(ls -AR)"
+}
+
 test_resumes_only_the_same_work() {
 	status 'stamp 1' 3 paxctl once --resume --stamp 1 run -c 'echo a >>run; exit 3'
 	status 'stamp 2' 3 paxctl once --resume --stamp 2 run -c 'echo b >>run; exit 3'
