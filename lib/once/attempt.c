@@ -141,7 +141,7 @@ static int begin_afresh(struct attempt *a, enum once_state state)
 	if (state == ONCE_IS_OUTDATED && (rc = saved_add_old(path, a->output.stamp, a->old)) < 0)
 		return fail_to_move(a, "the outdated output", rc);
 	if (a->has_store)
-		rc = store_write_stamp(path, (struct once_stamp){ 0 });
+		rc = store_write_stamp(path, (struct once_stamp){ 0 }, 0);
 	if (rc < 0 || (rc = record_renew(&a->record, path, a->stamp)) < 0) {
 		if (*a->old)
 			(void)restore_old(a);

@@ -144,6 +144,6 @@ int output_mark(const struct output *o, struct once_stamp stamp)
 	if (S_ISLNK(own.st_mode) && stat(o->path, &target) == 0 && S_ISDIR(target.st_mode))
 		rc = marker_write_for_link(o->path);
 	if (rc == 0 && stamp.is_set)
-		rc = store_write_stamp(o->path, stamp);
+		rc = store_write_stamp(o->path, stamp, own.st_mtime);
 	return rc;
 }

@@ -242,11 +242,11 @@ int saved_add_old(const char *file, struct once_stamp stamp, char ret[ENTRY_PATH
 int saved_restore_old(const char *file, const char *old)
 {
 	struct once_stamp stamp = { 0 };
-	struct stat attributes;
+	struct stat attributes = { 0 };
 
 	if (lstat(old, &attributes) == 0 && !S_ISDIR(attributes.st_mode))
 		stamp = read_stamp(file, OLD_STAMP);
-	int rc = store_write_stamp(file, stamp);
+	int rc = store_write_stamp(file, stamp, attributes.st_mtime);
 
 	if (rc < 0 || (rc = entry_force(entry_move_here, file, old)) < 0)
 		return rc;

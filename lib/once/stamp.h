@@ -6,7 +6,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define STAMP_TEXT_BYTES 64 /* of a stamp's line and one further word */
+#define STAMP_TEXT_BYTES 64 /* of a stamp's line and one further, short line */
 
 /* A zeroed one means that there is no stamp. */
 struct once_stamp {

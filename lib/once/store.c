@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/xattr.h>
 #include <unistd.h>
@@ -17,6 +18,7 @@
 #define STORE_NAME ".paxshm-once"
 #define IGNORE_NAME ".gitignore"
 #define STAMP_SUFFIX "stamp"
+#define MTIME_HEAD "mtime "
 #define COMMON ((uid_t)-1) /* This stands for the store that all users share. */
 #define LONG_NAME 200      /* A longer name leaves no room for a suffix, and is replaced with its hash. */
 #define PUT_TRIES 8u
@@ -225,7 +227,8 @@ int store_write_text(const char *path, const char *text)
 /* ---- the stamps of files ---- */
 
 struct newest_stamp {
-	uid_t owner; /* of the output */
+	uid_t owner;     /* of the output */
+	time_t modified; /* the output's time */
 	struct once_stamp stamp;
 	struct timespec time;
 };
@@ -240,10 +243,23 @@ static bool is_of_stranger(const char *file, uid_t owner, uid_t writer)
 	       parent.st_mode & S_ISVTX;
 }
 
+/* An output that is older than the one that got the stamp is another file, such as a restored backup. Only whole seconds
+ * count, because archives and some file systems drop the fraction. */
+static struct once_stamp read_stamp_for(const char *path, time_t modified)
+{
+	char rest[STAMP_TEXT_BYTES];
+	struct once_stamp stamp = stamp_read(path, rest);
+	bool has_time = strncmp(rest, MTIME_HEAD, strlen(MTIME_HEAD)) == 0;
+
+	if (!has_time || modified < strtoll(rest + strlen(MTIME_HEAD), NULL, 10))
+		return (struct once_stamp){ 0 };
+	return stamp;
+}
+
 /* Takes the stamp in one store, if that was written after `since` and is not older than the best one so far. */
 static void consider(struct newest_stamp *best, const char *file, uid_t user, struct timespec since)
 {
-	char path[ENTRY_PATH_BYTES], rest[STAMP_TEXT_BYTES];
+	char path[ENTRY_PATH_BYTES];
 	struct stat attributes;
 
 	if (!is_there(file, user) || path_still_exists(entry_path(file, user, STAMP_SUFFIX, path), 0, &attributes) <= 0)
@@ -251,7 +267,7 @@ static void consider(struct newest_stamp *best, const char *file, uid_t user, st
 	bool is_newest = time_is_before(since, attributes.st_mtim) && !time_is_before(attributes.st_mtim, best->time);
 
 	if (is_newest && !is_of_stranger(file, best->owner, attributes.st_uid)) {
-		best->stamp = stamp_read(path, rest);
+		best->stamp = read_stamp_for(path, best->modified);
 		best->time = attributes.st_mtim;
 	}
 }
@@ -262,7 +278,7 @@ static void consider(struct newest_stamp *best, const char *file, uid_t user, st
 struct once_stamp store_read_stamp(const char *file, const struct stat *attributes)
 {
 	const struct timespec ever = { .tv_sec = -1 };
-	struct newest_stamp best = { .owner = attributes->st_uid, .time = ever };
+	struct newest_stamp best = { .owner = attributes->st_uid, .modified = attributes->st_mtime, .time = ever };
 
 	consider(&best, file, COMMON, ever);
 	consider(&best, file, attributes->st_uid, ever);
@@ -286,14 +302,16 @@ static bool erase_stamp(const char *file, uid_t user)
 }
 
 /* A stamp that this user cannot erase is overruled by a newer, empty one. */
-int store_write_stamp(const char *file, struct once_stamp stamp)
+int store_write_stamp(const char *file, struct once_stamp stamp, time_t modified)
 {
-	char path[ENTRY_PATH_BYTES], text[STAMP_TEXT_BYTES];
+	char path[ENTRY_PATH_BYTES], text[STAMP_TEXT_BYTES], rest[STAMP_TEXT_BYTES] = "";
 
 	(void)erase_stamp(file, geteuid());
 	if (!stamp.is_set && erase_stamp(file, COMMON))
 		return 0;
-	int rc = store_put(file, STAMP_SUFFIX, store_write_text, stamp_format(stamp, "", text), path);
+	if (stamp.is_set)
+		snprintf(rest, sizeof(rest), MTIME_HEAD "%jd\n", (intmax_t)modified);
+	int rc = store_put(file, STAMP_SUFFIX, store_write_text, stamp_format(stamp, rest, text), path);
 
 	if (rc == 0)
 		entry_announce(path);

@@ -37,7 +37,7 @@ int store_write_text(const char *path, const char *text);
 
 /* Returns the stamp of an output that is no directory. `attributes` are from lstat(2). */
 struct once_stamp store_read_stamp(const char *file, const struct stat *attributes);
-/* Sets or erases that stamp. Returns 0 or -errno. */
-int store_write_stamp(const char *file, struct once_stamp stamp);
+/* Sets or erases that stamp. It will not count for an output that is older than `modified`. Returns 0 or -errno. */
+int store_write_stamp(const char *file, struct once_stamp stamp, time_t modified);
 
 #endif

@@ -133,6 +133,23 @@ test_keeps_files_that_no_attempt_replaces() {
 	[ "$(cat .paxshm-once/*/*)" = mine ] || fail "the attempts have left: $(ls -AR)"
 }
 
+test_rebuilds_a_restored_backup() {
+	for file in table tree/table; do
+		output=${file%/*}
+		build="mkdir -p $(dirname $file); echo made >$file; touch -d"
+		status "$output, stamp 1" 0 paxctl once --stamp 1 $output -c "$build @1000000000 $file"
+		cp -a $output backup
+		status "$output, stamp 2" 0 paxctl once --stamp 2 $output -c "$build @1000000001.5 $file"
+		for time in @1000000001 now; do
+			touch -d $time $file
+			done_for "$output with the time $time" "--stamp 2 $output"
+		done
+		rm -r $output && mv backup $output
+		needed_for "a restored $output" "--stamp 2 $output"
+	done
+	done_for 'a directory has its stamp inside' '--stamp 1 tree'
+}
+
 test_resumes_only_the_same_work() {
 	status 'stamp 1' 3 paxctl once --resume --stamp 1 run -c 'echo a >>run; exit 3'
 	status 'stamp 2' 3 paxctl once --resume --stamp 2 run -c 'echo b >>run; exit 3'
