@@ -58,8 +58,9 @@ struct paxshm_each {
 
 /* ---- opening and closing ---- */
 
-/* Outside an array, successive runs of a job have the same id, and each_team_join() separates them. */
-static uint64_t identify_run(bool is_array)
+/* Outside an array, successive runs of a job have the same id, and each_team_join() separates them. Restamping is
+ * a run of its own, so that the work which follows it in a script still does the missing pieces. */
+static uint64_t identify_run(bool is_array, bool only_restamps)
 {
 	char name[BATCH_ID_MAX + 1];
 
@@ -67,7 +68,7 @@ static uint64_t identify_run(bool is_array)
 		batch_array_name(name, sizeof(name));
 	else
 		batch_job_name(name, sizeof(name));
-	return hash_bytes(1 + is_array, name, strlen(name));
+	return hash_bytes(1u + is_array + 2u * only_restamps, name, strlen(name));
 }
 
 static void free_each(struct paxshm_each *e)
@@ -96,7 +97,7 @@ int paxshm_each_new(const struct paxshm_each_options *options, enum once_mode mo
 		return rc;
 	}
 	e->is_array = batch_job_in_array();
-	each_notes_init(&e->notes, &e->list, identify_run(e->is_array));
+	each_notes_init(&e->notes, &e->list, identify_run(e->is_array, each_list_only_restamps(&e->list)));
 	each_team_init(&e->team, &e->notes);
 	*ret_each = e;
 	return 0;
@@ -362,6 +363,17 @@ static int give_up_vanishing_pieces(struct paxshm_each *e)
 	return each_notes_list(&e->notes);
 }
 
+/* Partial output shows that the outputs are results, so `true` must not put markers in the place of the missing ones. */
+static int refuse_markers_among_results(struct paxshm_each *e)
+{
+	if (e->list.mode != ONCE_ACCEPT || each_list_only_restamps(&e->list))
+		return 0;
+	for (uint32_t piece = 0; piece < e->plan.n_pieces; piece++)
+		if (e->plan.marks[piece] != PLAN_DONE && each_piece_tell_if_partial(&e->list, e->team.s, piece))
+			return EACH_HAS_PARTIAL;
+	return 0;
+}
+
 /* Replaces *shared with the result of a new survey. */
 static int make_plan(struct paxshm_each *e, struct each_team_plan *shared, uint32_t n_checks, struct wait_limit limit)
 {
@@ -372,6 +384,8 @@ static int make_plan(struct paxshm_each *e, struct each_team_plan *shared, uint3
 	e->has_positions = false;
 	if (rc < 0 || (rc = sys_random(&id, sizeof(id))) < 0 ||
 	    (rc = each_survey(&e->plan, &e->notes, n_checks > 0, limit)) < 0)
+		return rc;
+	if ((rc = refuse_markers_among_results(e)) < 0)
 		return rc;
 	each_plan_seal(&e->plan, id | 1);
 	remove_notes_of_done_pieces(e);

@@ -17,6 +17,9 @@
 
 #include "lib/once/once.h"
 
+/* With ONCE_ACCEPT and no stamp, a worker stops with this error if an output is partial. A message has named that. */
+#define EACH_HAS_PARTIAL (-ENOTEMPTY)
+
 /* This is how far the worker has seen the list advance. */
 struct each_progress {
 	uint32_t n_pieces;

@@ -165,6 +165,17 @@ bool each_list_has_stamps(const struct each_list *list)
 	return list->options.n_inputs || list->options.stamp || stamps_item(list);
 }
 
+bool each_list_only_restamps(const struct each_list *list)
+{
+	return list->mode == ONCE_ACCEPT && (list->options.n_inputs || list->options.stamp);
+}
+
+/* Unless `true` restamps, it is a command like any other, and so cannot pass an existing output off as its own. */
+static enum once_mode mode_of_pieces(const struct each_list *list)
+{
+	return list->mode == ONCE_ACCEPT && !each_list_only_restamps(list) ? ONCE_AFRESH : list->mode;
+}
+
 static char *make_input(const struct each_list *list, const char *pattern, uint32_t piece)
 {
 	char *input = each_field_fill_new(pattern, each_list_item(list, piece), piece + 1), *absolute;
@@ -210,7 +221,7 @@ int each_list_new_once(struct each_list *list, uint32_t piece, paxshm_once **ret
 	from.paths = (const char *const *)inputs;
 	from.stamp = stamp;
 	if (rc == 0)
-		rc = paxshm_once_new(each_list_path(list, piece, path), &from, list->mode, ret_once);
+		rc = paxshm_once_new(each_list_path(list, piece, path), &from, mode_of_pieces(list), ret_once);
 	for (uint32_t i = 0; i < from.n_paths; i++)
 		free(inputs[i]);
 	free((void *)inputs);

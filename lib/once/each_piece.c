@@ -93,6 +93,47 @@ static int judge_error(const struct each_piece *p, struct each_list *list, int r
 	return TRY_REFUSED;
 }
 
+/* ---- the command `true` ---- */
+
+static void explain_unfinished(const struct each_list *list, uint32_t piece)
+{
+	char output[PATH_MAX];
+
+	print_error("paxshm: %s: this output is unfinished, and paxctl each does not accept it. If it is complete, " ONCE_ACCEPT_ADVICE "; otherwise remove it\n",
+		    each_list_output(list, piece, output));
+}
+
+/* The look follows the test of the lock, because the holder may have finished just before that. */
+bool each_piece_tell_if_partial(struct each_list *list, paxshm_session *s, uint32_t piece)
+{
+	char path[PATH_MAX];
+	paxshm_once *once;
+
+	if (!entry_exists(each_list_path(list, piece, path)) || each_piece_is_locked(list, s, piece) != 0)
+		return false;
+	if (each_list_new_once(list, piece, &once) < 0)
+		return false;
+	bool is_partial = paxshm_once_look(once) == ONCE_IS_MISSING && entry_exists(path);
+
+	paxshm_once_free(once);
+	if (is_partial)
+		explain_unfinished(list, piece);
+	return is_partial;
+}
+
+/* A piece without a finished output has nothing to restamp, unless a running attempt still makes one. */
+static int refuse_to_restamp(const struct each_piece *p, struct each_list *list, paxshm_session *s)
+{
+	if (!paxshm_once_is_unfinished(p->once))
+		return TRY_REFUSED;
+	int rc = each_piece_is_locked(list, s, p->piece);
+
+	if (rc != 0)
+		return rc > 0 ? TRY_BUSY : judge_error(p, list, rc);
+	(void)each_piece_tell_if_partial(list, s, p->piece);
+	return TRY_REFUSED;
+}
+
 /* ---- the attempt ---- */
 
 /* The run has begun the piece for the last time. That attempt may still be running, or may have been cancelled since,
@@ -124,6 +165,10 @@ static int begin(struct each_piece *p, const struct each_notes *notes, paxshm_se
 		rc = paxshm_once_acquire(p->once, s, &try, &p->grant, nullptr);
 	if (rc <= 0)
 		return rc == 0 ? TRY_DONE : judge_error(p, notes->list, rc);
+	if (each_list_only_restamps(notes->list)) { /* The finished output has gone since the look. */
+		(void)paxshm_once_conclude(p->once, ONCE_ABANDONED);
+		return TRY_REFUSED;
+	}
 	int count = each_notes_count(notes, p->piece, 1);
 
 	if (count >= 0 && count <= EACH_ATTEMPTS)
@@ -142,6 +187,8 @@ static int try_with_count(struct each_piece *p, const struct each_notes *notes, 
 		rc = paxshm_once_look(p->once);
 	if (rc <= 0)
 		return rc == 0 ? TRY_DONE : judge_error(p, notes->list, rc);
+	if (rc == ONCE_IS_MISSING && each_list_only_restamps(notes->list))
+		return refuse_to_restamp(p, notes->list, s);
 	return count == EACH_ATTEMPTS ? judge_last_attempt(p, notes, s) : begin(p, notes, s);
 }
 

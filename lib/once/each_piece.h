@@ -14,7 +14,7 @@ enum each_try {
 	TRY_DONE,
 	TRY_BUSY,     /* Somebody else has the lock. The piece has a note, so that idle workers watch it. */
 	TRY_GIVEN_UP, /* This run begins it no more. */
-	TRY_REFUSED,  /* `once` has just refused it, and a message has said why. The run gives it up. */
+	TRY_REFUSED,  /* `once` has refused it with a message, or it has nothing to restamp. The run gives it up. */
 };
 
 struct each_piece {
@@ -31,5 +31,7 @@ int each_piece_try(struct each_piece *p, const struct each_notes *notes, paxshm_
 bool each_piece_has_holder(struct each_list *list, paxshm_session *s, uint32_t piece);
 /* Returns 1 if anybody holds the piece's lock exclusively, and otherwise 0 or an error. */
 int each_piece_is_locked(struct each_list *list, paxshm_session *s, uint32_t piece);
+/* Returns whether an attempt has ended and left unfinished output, and then prints how the user can accept that. */
+bool each_piece_tell_if_partial(struct each_list *list, paxshm_session *s, uint32_t piece);
 
 #endif

@@ -237,6 +237,19 @@ test_listings_do_not_trust_unfinished_outputs() {
 	done
 }
 
+test_true_accepts_no_partial_output() {
+	seq 3 >list && mkdir made && echo whole >made/1
+	paxctl once made/2 -c 'echo half >made/2; false'
+	status 'without a stamp' 1 paxctl each list 'made/{}' -- true
+	says 'without a stamp' 'made/2: .*paxctl once'
+	status 'with a stamp' 1 in_array 7 1 paxctl each --stamp new list 'made/{}' -- true
+	says 'with a stamp' '2 of 3 pieces'
+	[ ! -e made/3 ] || fail 'a marker has taken the place of a result'
+	is 'partial output stays' made/2 half
+	status 'the work' 0 in_array 7 1 paxctl each --stamp new list 'made/{}' -c 'echo {} | tee -a runs >made/{}'
+	sort runs >sorted && is 'the work' sorted '2 3'
+}
+
 test_reports_without_working() {
 	printf '%s\n' good bad >list
 	status 'before any work' 1 paxctl --socket none each list 'made/{}'

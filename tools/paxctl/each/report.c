@@ -68,7 +68,14 @@ int report_states(paxshm_each *each, const struct each_options *options)
 
 /* ---- at the end of a worker ---- */
 
-static void name_undone(paxshm_each *each)
+static const char *remedy(const struct each_options *options)
+{
+	if (once_options_mode(&options->lock.once, options->lock.argv) == ONCE_ACCEPT)
+		return "run the line with the command that makes the outputs";
+	return batch_job_in_array() ? "submit a new array to retry" : "repeat the line to retry";
+}
+
+static void name_undone(paxshm_each *each, const struct each_options *options)
 {
 	struct paxshm_piece piece = PAXSHM_INIT(piece);
 	uint32_t n_undone = 0;
@@ -78,18 +85,18 @@ static void name_undone(paxshm_each *each)
 			print_error("paxctl: not done: %s\n", piece.item);
 	if (n_undone > NAMED_MAX)
 		print_error("paxctl: the same line without its command lists the other items\n");
-	print_error("paxctl: %u of %u pieces %s not done; %s to retry\n", n_undone, paxshm_each_progress(each).n_pieces,
-		    n_undone == 1 ? "is" : "are", batch_job_in_array() ? "submit a new array" : "repeat the line");
+	print_error("paxctl: %u of %u pieces %s not done; %s\n", n_undone, paxshm_each_progress(each).n_pieces,
+		    n_undone == 1 ? "is" : "are", remedy(options));
 }
 
 int report_end(paxshm_each *each, const struct each_options *options, int rc, bool explains)
 {
 	if (rc == PAXSHM_INCOMPLETE && explains)
-		name_undone(each);
+		name_undone(each, options);
 	if (rc == PAXSHM_TOO_MANY_FAILURES && explains)
 		print_error("paxctl: this worker stops, because it has reached --max-failures %u\n",
 			    options->max_failures);
-	if (rc == PAXSHM_INCOMPLETE || rc == PAXSHM_TOO_MANY_FAILURES)
+	if (rc == PAXSHM_INCOMPLETE || rc == PAXSHM_TOO_MANY_FAILURES || rc == EACH_HAS_PARTIAL)
 		return EXIT_INCOMPLETE;
 	if (rc == 0)
 		return 0;
