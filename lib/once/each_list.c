@@ -257,6 +257,21 @@ static int drop_duplicates(struct each_list *list)
 	return rc;
 }
 
+static size_t count_parent_components(const char *path)
+{
+	size_t n = 0;
+
+	for (const char *dots = path; (dots = strstr(dots, "../")); dots++)
+		n += dots == path || dots[-1] == '/';
+	return n;
+}
+
+/* Returns whether a field has added a ".." to a pattern that begins with a fixed directory. */
+static bool may_leave_directory(const struct each_list *list, const char *output)
+{
+	return list->fixed_len && count_parent_components(output) > count_parent_components(list->options.output);
+}
+
 static int add_output(struct each_list *list, uint32_t piece)
 {
 	const char *item = each_list_item(list, piece);
@@ -274,6 +289,11 @@ static int add_output(struct each_list *list, uint32_t piece)
 		return open_refuse(-EINVAL,
 				   "the output of the item \"%.100s\" is \"%.100s\", but must end with a name, not "
 				   "with a slash, \".\" or \"..\"",
+				   item, output);
+	if (may_leave_directory(list, output))
+		return open_refuse(-EINVAL,
+				   "the item \"%.100s\" puts \"..\" into its output, %.100s, which could replace a file "
+				   "elsewhere; use {/}, which is the item without its directory",
 				   item, output);
 	uint32_t other = search_path(list, path, &hash);
 

@@ -250,6 +250,16 @@ test_true_accepts_no_partial_output() {
 	sort runs >sorted && is 'the work' sorted '2 3'
 }
 
+test_keeps_outputs_in_their_directory() {
+	mkdir work raw && cd work && printf '%s\n' a..b ../raw/c.x >list || return
+	status 'a fixed directory' 64 paxctl each list 'made/{}' -- echo
+	says 'a fixed directory' 'use {/}'
+	[ ! -e made ] || fail 'a refused list has made outputs'
+	for output in '{}.out' '{.}.bam' '../made/{/}'; do
+		status "$output" 0 paxctl each list "$output" -- echo
+	done
+}
+
 test_reports_without_working() {
 	printf '%s\n' good bad >list
 	status 'before any work' 1 paxctl --socket none each list 'made/{}'
