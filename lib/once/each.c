@@ -10,6 +10,7 @@
 #include "lib/once/each_piece.h"
 #include "lib/once/each_survey.h"
 #include "lib/once/each_team.h"
+#include "lib/once/each_wait.h"
 #include "lib/open/open.h"
 #include "lib/session/files.h"
 #include "lib/strerror.h"
@@ -49,6 +50,7 @@ struct paxshm_each {
 	struct tally *tally;
 	char output[PATH_MAX];  /* This is the output of the piece that was described last. */
 	uint64_t idle_since_ns; /* The worker has had no piece since then; 0: it has just had one. */
+	uint64_t queued_ns;     /* The same, but this includes its first wait for the turn. */
 	bool is_array, has_joined;
 	bool has_positions; /* The plan's cursor may have positions left. */
 	bool has_piece;     /* The attempt in `current` has not ended. */
@@ -289,6 +291,7 @@ static int take_from_cursor(struct paxshm_each *e)
 static int watch_tried_pieces(struct paxshm_each *e, struct wait_limit limit)
 {
 	int overall = TRY_DONE;
+	bool waits_for_ever = limit.deadline_ns == NEVER;
 
 	limit.deadline_ns = NEVER; /* The last pieces need their try, too. */
 	for (size_t i = 0; i < e->notes.n_listed; i++) {
@@ -303,8 +306,13 @@ static int watch_tried_pieces(struct paxshm_each *e, struct wait_limit limit)
 			result = each_piece_has_holder(&e->list, e->team.s, piece) ? TRY_BUSY : try_piece(e, piece);
 		if (result < 0 || result == TRY_BEGUN)
 			return result;
-		if (result == TRY_BUSY)
-			overall = TRY_BUSY;
+		if (result != TRY_BUSY)
+			continue;
+		if (waits_for_ever && (result = each_wait_refuse_own_lock(&e->list, e->team.s, piece)) < 0)
+			return result;
+		if (overall != TRY_BUSY) /* Only the first busy piece is examined, because that costs file operations. */
+			each_wait_explain(&e->notes, e->team.s, e->plan.id, piece, sys_now_ns() - e->queued_ns);
+		overall = TRY_BUSY;
 	}
 	return overall;
 }
@@ -483,6 +491,8 @@ static int take_step(struct paxshm_each *e, bool only_plans, struct wait_limit l
 	e->has_joined = true;
 	if (e->has_positions)
 		return take_from_cursor(e);
+	if (!e->queued_ns)
+		e->queued_ns = sys_now_ns();
 	if ((rc = each_team_take_turn(&e->team, limit)) < 0)
 		return rc;
 	rc = use_turn(e, only_plans, limit);
@@ -553,7 +563,7 @@ int paxshm_each_next(paxshm_each *each, uint64_t deadline_ns, struct paxshm_piec
 	each_team_stop_staying(&each->team);
 	each->has_piece = true;
 	each->begun_ns = sys_now_ns();
-	each->idle_since_ns = 0;
+	each->idle_since_ns = each->queued_ns = 0;
 	describe(each, each->current.piece, PAXSHM_PIECE_RUNNING, ret_piece);
 	return 1;
 }

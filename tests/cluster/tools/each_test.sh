@@ -260,6 +260,27 @@ test_keeps_outputs_in_their_directory() {
 	done
 }
 
+test_does_not_wait_for_its_own_lock() {
+	seq 2 >list && mkdir made
+	status 'an exclusive lock' 64 paxctl lock --file made/1 -- paxctl each list 'made/{}' -- echo
+	says 'an exclusive lock' 'made/1: .*paxctl around it'
+	status 'a shared lock' 64 paxctl lock -s --file made/1 -- paxctl each list 'made/{}' -- echo
+}
+
+test_one_worker_names_a_holder_that_is_no_worker() {
+	echo 1 >list && mkdir made
+	paxctl once made/1 -c "${GATE//'{}'/1}" &
+	until_true 'the holder runs' test -e began.1
+	for task in 1 2 3; do in_array 7 $task paxctl each list 'made/{}' -- false 2>>told & done
+	sleep 10 # The notice is due only then.
+	until_true 'a worker names the holder' grep -q 'waiting for .*made/1' told
+	sleep 2 # Each worker gets another turn.
+	touch go
+	wait
+	[ "$(wc -l <told)" = 1 ] || fail "the workers have printed $(cat told)"
+	is_tidy 'a notice'
+}
+
 test_reports_without_working() {
 	printf '%s\n' good bad >list
 	status 'before any work' 1 paxctl --socket none each list 'made/{}'

@@ -100,6 +100,8 @@ int report_end(paxshm_each *each, const struct each_options *options, int rc, bo
 		return EXIT_INCOMPLETE;
 	if (rc == 0)
 		return 0;
+	if (rc == -EDEADLK) /* The library has explained that. */
+		return EXIT_USAGE;
 	if (rc == -ECANCELED) /* The worker was signalled. */
 		return EXIT_OS;
 	print_error("paxctl: this worker stops: %s\n", error_text(rc));

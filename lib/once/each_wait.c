@@ -1,0 +1,65 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "lib/once/each_wait.h"
+
+#include <inttypes.h>
+#include <unistd.h>
+
+#include "lib/base/clock.h"
+#include "lib/base/print.h"
+#include "lib/file/file_key.h"
+#include "lib/key/deadlock_watch.h"
+#include "lib/session/wait_notice.h"
+
+#define QUIET_NS (10 * NS_PER_S)
+
+/* A background process keeps the environment of a lock after its release, so the holder must match, too. */
+static bool is_held_around(paxshm_session *s, const char *key, size_t len)
+{
+	struct paxshm_lock_info info = PAXSHM_INIT(info);
+	struct paxshm_who holder = PAXSHM_INIT(holder);
+	uint64_t token;
+
+	if (!deadlock_is_enclosed(s, key, len, &token))
+		return false;
+	if (paxshm_holder(s, key, len, 0, &holder) == 0 && holder.token == token)
+		return true;
+	return paxshm_look(s, key, len, &info) == 0 && info.mode == PAXSHM_PR && info.owner.pid;
+}
+
+int each_wait_refuse_own_lock(struct each_list *list, paxshm_session *s, uint32_t piece)
+{
+	char path[PATH_MAX], key[FILE_KEY_BYTES];
+	size_t len = (size_t)file_key_make(each_list_path(list, piece, path), key);
+
+	if (!deadlock_thread_holds(s, key, len) && !is_held_around(s, key, len))
+		return 0;
+	print_error("paxshm: %s: this worker would wait for itself or for the paxctl around it, which holds the lock of "
+		    "this output: run each before that lock\n",
+		    path);
+	return -EDEADLK;
+}
+
+/* A file records that the line was printed. It is named like a plan, so that the last worker removes it. */
+void each_wait_explain(const struct each_notes *notes, paxshm_session *s, uint64_t plan, uint32_t piece,
+		       uint64_t waited_ns)
+{
+	char told[ENTRY_PATH_BYTES + 64], path[PATH_MAX], key[FILE_KEY_BYTES];
+
+	snprintf(told, sizeof(told), "%s/" EACH_PLAN_PREFIX "%016" PRIx64 ".told", notes->directory, plan);
+	if (waited_ns < QUIET_NS || entry_exists(told))
+		return;
+	bool is_worker = each_notes_is_tried(notes, piece);
+	struct wait_notice notice = { .session = s,
+				      .key = key,
+				      .key_len = (uint32_t)file_key_make(each_list_path(notes->list, piece, path), key),
+				      .has_named_holder = is_worker,
+				      .looks = (uint32_t)(waited_ns / NS_PER_S) };
+
+	wait_notice_look(&notice);
+	if (!notice.is_told && notice.has_named_holder == is_worker)
+		return;
+	int fd = each_notes_create(notes, told);
+
+	if (fd >= 0)
+		close(fd);
+}
