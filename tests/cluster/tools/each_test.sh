@@ -281,6 +281,20 @@ test_one_worker_names_a_holder_that_is_no_worker() {
 	is_tidy 'a notice'
 }
 
+test_refuses_fields_that_a_shell_would_parse() {
+	echo 'a  *; touch ran' >list
+	for shell in 'sh -c' '/bin/bash -ec' 'env bash --norc -eo pipefail -c'; do
+		# shellcheck disable=SC2086
+		status "$shell" 64 paxctl each list never -- $shell 'echo {}'
+		says "$shell" 'option -c'
+	done
+	status 'a quoted case' 64 paxctl each list never -c 'echo "$(case x in x) echo {};; esac)"'
+	status 'an argument' 0 paxctl each list first -- sh -c 'echo "$1"' sh {}
+	is 'an argument' out 'a  *; touch ran'
+	status 'an assigned case' 0 paxctl each list second -c 'x=$(case x in x) echo {};; esac); echo "$x"'
+	is 'an assigned case' out 'a  *; touch ran'
+}
+
 test_reports_without_working() {
 	printf '%s\n' good bad >list
 	status 'before any work' 1 paxctl --socket none each list 'made/{}'

@@ -34,6 +34,45 @@ static void set_line(struct each_options *options, const struct argp_state *stat
 	options->is_shell_line = true;
 }
 
+static bool is_shell(const char *word)
+{
+	static const char *const shells[] = { "sh", "bash", "dash", "ksh", "zsh" };
+
+	for (size_t i = 0; i < ARRAY_LEN(shells); i++)
+		if (strcmp(basename(word), shells[i]) == 0)
+			return true;
+	return false;
+}
+
+/* Returns the text that a shell with these arguments runs because of -c, or NULL. */
+static const char *find_shell_text(char *const *words)
+{
+	bool has_c = false;
+
+	for (; *words && (**words == '-' || **words == '+'); words++) {
+		if ((*words)[1] == '-')
+			continue;
+		has_c |= strchr(*words, 'c') != nullptr;
+		if (strpbrk(*words, "oO") && words[1]) /* The name of a setting follows, as in -o pipefail. */
+			words++;
+	}
+	return has_c ? *words : nullptr;
+}
+
+/* The shell may follow a program such as srun or timeout. */
+static void refuse_fields_in_shell_text(const struct argp_state *state, char *const *argv)
+{
+	for (; *argv; argv++) {
+		const char *text = is_shell(*argv) ? find_shell_text(argv + 1) : nullptr;
+
+		if (text && each_field_find(text))
+			usage_error(state,
+				    "%s would run a part of an item as code: use the option -c of paxctl each, or pass "
+				    "the field as an argument, as in: sh -c 'echo \"$1\"' sh {}",
+				    *argv);
+	}
+}
+
 static void set_command(struct each_options *options, const struct argp_state *state)
 {
 	char **argv = state->argv + state->next;
@@ -47,6 +86,7 @@ static void set_command(struct each_options *options, const struct argp_state *s
 			"\"%s\" is one argument too many: give one LIST and one OUTPUT in quotes, and put -- before "
 			"the command",
 			argv[0]);
+	refuse_fields_in_shell_text(state, argv);
 	options->lock.argv = argv;
 }
 

@@ -130,10 +130,25 @@ static bool begins_word(const struct scan *s)
 	return s->at == s->line || strchr(" \t\n;&|(", s->at[-1]);
 }
 
+/* The ")" of a pattern would seem to end the substitution, and the scan would return to the quotes around it. */
+static bool is_at_quoted_case(const struct scan *s)
+{
+	bool is_at_case = begins_word(s) && (is_at(s, "case ") || is_at(s, "case\t"));
+
+	if (!is_at_case || s->contexts[s->depth] != IN_PARENTHESES || !each_field_find(s->at))
+		return false;
+	for (unsigned i = 0; i < s->depth; i++)
+		if (!rules[s->contexts[i]].has_commands)
+			return true;
+	return false;
+}
+
 /* These three return whether they have taken any text. */
 static bool take_command_syntax(struct scan *s)
 {
-	if (is_at(s, "$'")) {
+	if (is_at_quoted_case(s)) {
+		s->problem = "a field follows \"case\" inside a quoted $(...); assign that first, as in x=$(case ...)";
+	} else if (is_at(s, "$'")) {
 		enter(s, IN_ESCAPES, 2);
 	} else if (*s->at == '\'') {
 		enter(s, IN_SINGLE, 1);
