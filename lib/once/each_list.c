@@ -291,10 +291,11 @@ static int add_output(struct each_list *list, uint32_t piece)
 				   "with a slash, \".\" or \"..\"",
 				   item, output);
 	if (may_leave_directory(list, output))
-		return open_refuse(-EINVAL,
-				   "the item \"%.100s\" puts \"..\" into its output, %.100s, which could replace a file "
-				   "elsewhere; use {/}, which is the item without its directory",
-				   item, output);
+		return open_refuse(
+			-EINVAL,
+			"the item \"%.100s\" puts \"..\" into its output, %.100s, which could replace a file "
+			"elsewhere; use {/}, which is the item without its directory",
+			item, output);
 	uint32_t other = search_path(list, path, &hash);
 
 	if (other != NO_PIECE)

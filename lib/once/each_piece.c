@@ -99,7 +99,8 @@ static void explain_unfinished(const struct each_list *list, uint32_t piece)
 {
 	char output[PATH_MAX];
 
-	print_error("paxshm: %s: this output is unfinished, and paxctl each does not accept it. If it is complete, " ONCE_ACCEPT_ADVICE "; otherwise remove it\n",
+	print_error("paxshm: %s: this output is unfinished, and paxctl each does not accept it. If it is "
+		    "complete, " ONCE_ACCEPT_ADVICE "; otherwise remove it\n",
 		    each_list_output(list, piece, output));
 }
 

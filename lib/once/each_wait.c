@@ -33,9 +33,10 @@ int each_wait_refuse_own_lock(struct each_list *list, paxshm_session *s, uint32_
 
 	if (!deadlock_thread_holds(s, key, len) && !is_held_around(s, key, len))
 		return 0;
-	print_error("paxshm: %s: this worker would wait for itself or for the paxctl around it, which holds the lock of "
-		    "this output: run each before that lock\n",
-		    path);
+	print_error(
+		"paxshm: %s: this worker would wait for itself or for the paxctl around it, which holds the lock of "
+		"this output: run each before that lock\n",
+		path);
 	return -EDEADLK;
 }
 
