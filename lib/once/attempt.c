@@ -156,9 +156,10 @@ static int begin_afresh(struct attempt *a, enum once_state state)
  * raw data, so it must neither be moved, nor get a stamp with which a later rebuild would move it. */
 static int refuse_link(const struct output *o)
 {
-	print_error("paxshm: %s: this link leads to %s, which has no stamp and may not be the work's output; if the work "
-		    "makes the link, remove the link, and otherwise name its target\n",
-		    o->link, o->path);
+	print_error(
+		"paxshm: %s: this link leads to %s, which has no stamp and may not be the work's output; if the work "
+		"makes the link, remove the link, and otherwise name its target\n",
+		o->link, o->path);
 	return -ENOTEMPTY;
 }
 

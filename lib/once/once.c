@@ -11,6 +11,7 @@
 #include "lib/key/deadlock_watch.h"
 #include "lib/locks/lock.h"
 #include "lib/once/attempt.h"
+#include "lib/once/unfinished_input.h"
 #include "lib/private.h"
 #include "lib/session/files.h"
 #include "lib/session/lease.h"
@@ -173,7 +174,8 @@ static int check_before_moving(const struct wait *w, paxshm_lock_handle *l)
 	return strcmp(key, w->once->key) == 0 ? lock_check_after_pause(l) : -ESTALE;
 }
 
-/* Returns as paxshm_once_acquire(). The first caller in a job's queue only looks. */
+/* Returns as paxshm_once_acquire(). The first caller in a job's queue only looks. The records of the inputs
+ * are searched only here, so that finished work costs no more, and needed work pays once. */
 static int begin_under_lock(const struct wait *w, paxshm_lock_handle *l)
 {
 	struct attempt *a = &w->once->attempt;
@@ -181,6 +183,8 @@ static int begin_under_lock(const struct wait *w, paxshm_lock_handle *l)
 
 	if (state <= 0 || !key_is_of_file(l->key, l->key_len))
 		return MIN(state, 1);
+	if ((rc = unfinished_input_check(&a->inputs, l->session)) < 0)
+		return rc;
 	if (attempt_survey(a) && (rc = check_before_moving(w, l)) < 0)
 		return rc;
 	return attempt_begin(a, state);

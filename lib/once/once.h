@@ -51,7 +51,8 @@ const char *paxshm_once_bad_input(const paxshm_once *once);
 
 /* Waits for the lock as `how` says; with PAXSHM_NOWAIT, it only tries. Returns 0 if the work is done, 1 with the lock
  * and a new attempt, or an error of the look or the acquire. It also returns -EDEADLK if the caller itself holds the
- * lock, and -ENOTEMPTY, after a message, if an existing output is in the way. `grant` and `driver` may be NULL. */
+ * lock, and -ENOTEMPTY, after a message, if an existing output is in the way. With ONCE_UNFINISHED_INPUT,
+ * paxshm_once_bad_input() names the input. `grant` and `driver` may be NULL. */
 int paxshm_once_acquire(paxshm_once *once, paxshm_session *s, const struct paxshm_acquire *how,
 			struct paxshm_grant *grant, const struct once_driver *driver);
 

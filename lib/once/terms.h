@@ -11,6 +11,7 @@
 /* It names the command, because paxctl each with `true` would accept all other pieces, too. */
 #define ONCE_ACCEPT_ADVICE "run paxctl once FILE -- true, with the same --input and --stamp"
 #define ONCE_UNRECORDED 1
+#define ONCE_UNFINISHED_INPUT (-ENODATA)
 
 enum once_mode {
 	ONCE_AFRESH, /* The output of an unfinished attempt is moved away. */
@@ -36,6 +37,8 @@ static inline const char *once_input_problem(int rc)
 {
 	if (rc == -EINVAL)
 		return "this input overlaps the output, or is neither a file nor a directory";
+	if (rc == ONCE_UNFINISHED_INPUT)
+		return "the work that makes this input has not finished";
 	return rc == -ENOENT ? "this input does not exist" : "this input, or a part of it, cannot be read";
 }
 

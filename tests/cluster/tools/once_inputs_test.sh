@@ -55,6 +55,32 @@ test_refuses_bad_inputs() {
 	needed_for 'an input that changes' new
 }
 
+test_refuses_an_unfinished_input() {
+	echo raw >raw
+	status 'a partial file' 3 paxctl once file -c 'echo half >file; exit 3'
+	status 'a partial directory' 3 paxctl once tree -c 'mkdir tree; echo half >tree/a; exit 3'
+	status 'an unfinished link' 3 paxctl once link -c 'ln -s raw link; exit 3'
+	ln -s file alias
+	for input in file tree/ link alias; do
+		status "$input" 71 paxctl once --input raw --input $input next -- touch ran
+		says "$input" "/$input: the work that makes this input has not finished"
+	done
+	status 'under a shared lock' 71 paxctl lock -s ./file -- paxctl once --input file next -- touch ran
+	echo file >list
+	status 'a piece' 1 paxctl each --input {} list {}.next -- touch ran
+
+	status 'within the work' 0 paxctl once file -c 'echo whole >file && paxctl once --input file inner -- cp file inner &&
+		env -u PAXSHM_ENCLOSING paxctl once --input file child -- cp file child'
+	status 'a finished input' 0 paxctl once --input file next -- cp file next
+	is 'a finished input' next whole
+
+	hold it paxctl once running 2>holder.err
+	echo half >running
+	status 'beside the work' 71 paxctl once --input running late -- touch ran
+	let_go it 0
+	[ ! -e ran ] || fail 'work has run with an unfinished input'
+}
+
 # rebuilds OUTPUT FILE PREPARATION: FILE is the output, or lies in it.
 rebuilds() {
 	status 'the first build' 0 paxctl once --stamp 1 "$1" -c "$3; echo old >$2"
