@@ -38,6 +38,10 @@ jobs-bench: all ## measure: start time, memory and noise of paxctl job; needs ro
 	@BUILD=$(BUILD) bench/job 64 3
 	@BUILD=$(BUILD) bench/pool
 
+.PHONY: each-bench
+each-bench: all ## measure: paxctl each beside GNU parallel, its system calls and its growth; ONLY=speed selects
+	@BUILD=$(BUILD) '$(PYTHON)' -B bench/each.py $(ONLY)
+
 # The probes of bench/features. table.py leaves out a language whose probe is missing.
 PROBES := $(BUILD)/features
 has_program = $(and $(1),$(shell command -v $(firstword $(1)) 2>/dev/null))

@@ -7,11 +7,11 @@ set -eu
 needs "Python's linters" flake8 mypy
 
 flake8 --max-line-length 120 --filename '*.py,*.pyi' --per-file-ignores '*.pyi:E301,E704' \
-	lib/python bench/features bench/pool_turns.py bench/wakeups.py scripts \
+	lib/python bench/each.py bench/features bench/pool_turns.py bench/wakeups.py scripts \
 	tests/bench tests/cluster/pool tests/coverage tests/house tests/jobs/array_*.py tests/jobs/add_rows.py tests/nfs tests/python \
 	tests/storm/idle_pool docs/examples
 MYPYPATH=lib/python mypy --strict --cache-dir "${BUILD:-build}/mypy" \
-	lib/python/paxshm lib/python/wheel_builder.py bench/features bench/pool_turns.py scripts/site_source.py \
+	lib/python/paxshm lib/python/wheel_builder.py bench/each.py bench/features bench/pool_turns.py scripts/site_source.py \
 	bench/wakeups.py tests/bench/slow_switch.py tests/coverage/report.py tests/jobs/array_*.py tests/python/typed_use.py \
 	tests/cluster/pool/missing_user.py tests/storm/idle_pool/*.py
 # Ignore missing imports, because h5py has no type annotations.
