@@ -243,8 +243,8 @@ static bool is_of_stranger(const char *file, uid_t owner, uid_t writer)
 	       parent.st_mode & S_ISVTX;
 }
 
-/* An output that is older than the one that got the stamp is another file, such as a restored backup. Only whole seconds
- * count, because archives and some file systems drop the fraction. */
+/* An output that is older than the one that got the stamp is another file, such as a restored backup. Only whole
+ * seconds count, because archives and some file systems drop the fraction. */
 static struct once_stamp read_stamp_for(const char *path, time_t modified)
 {
 	char rest[STAMP_TEXT_BYTES];
