@@ -310,8 +310,7 @@ static int watch_tried_pieces(struct paxshm_each *e, struct wait_limit limit)
 			continue;
 		if (waits_for_ever && (result = each_wait_refuse_own_lock(&e->list, e->team.s, piece)) < 0)
 			return result;
-		if (overall !=
-		    TRY_BUSY) /* Only the first busy piece is examined, because that costs file operations. */
+		if (overall != TRY_BUSY) /* This costs file operations, so only the first busy piece gets it. */
 			each_wait_explain(&e->notes, e->team.s, e->plan.id, piece, sys_now_ns() - e->queued_ns);
 		overall = TRY_BUSY;
 	}

@@ -50,7 +50,7 @@ uint32_t each_list_find_hash(const struct each_list *list, uint64_t hash);
 /* Returns whether it depends on inputs or a text that a piece is done. */
 bool each_list_has_stamps(const struct each_list *list);
 
-/* Returns whether the command is `true` and has inputs or a text, so that it only gives finished outputs their stamp. */
+/* Returns whether the command is `true` and has inputs or a text, so that it only stamps finished outputs. */
 bool each_list_only_restamps(const struct each_list *list);
 
 /* Makes the `once` of a piece, with its inputs and its stamp. Returns as paxshm_once_new(). */

@@ -271,7 +271,7 @@ test_one_worker_names_a_holder_that_is_no_worker() {
 	echo 1 >list && mkdir made
 	paxctl once made/1 -c "${GATE//'{}'/1}" &
 	until_true 'the holder runs' test -e began.1
-	for task in 1 2 3; do in_array 7 $task paxctl each list 'made/{}' -- false 2>>told & done
+	for task in 1 2 3; do in_array 7 "$task" paxctl each list 'made/{}' -- false 2>>told & done
 	sleep 10 # The notice is due only then.
 	until_true 'a worker names the holder' grep -q 'waiting for .*made/1' told
 	sleep 2 # Each worker gets another turn.
