@@ -371,7 +371,7 @@ static int give_up_vanishing_pieces(struct paxshm_each *e)
 	return each_notes_list(&e->notes);
 }
 
-/* Partial output shows that the outputs are results, so `true` must not put markers in the place of the missing ones. */
+/* Partial output shows that the outputs are results, so `true` must not put markers where some are missing. */
 static int refuse_markers_among_results(struct paxshm_each *e)
 {
 	if (e->list.mode != ONCE_ACCEPT || each_list_only_restamps(&e->list))
