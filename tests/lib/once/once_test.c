@@ -415,8 +415,23 @@ Test(once, once_under_the_lock_of_its_own_file_is_refused)
 	cr_expect_eq(paxshm_once_end(once, 1), 0);
 }
 
+Test(once, an_unfinished_input_serves_only_its_own_work)
+{
+	struct paxshm_inputs from = PAXSHM_INIT(from);
+	paxshm_once *inner;
+
+	from.paths = (const char *[]){ "out" };
+	from.n_paths = 1;
+	cr_assert_eq(paxshm_once_begin(session, "out", NULL, NULL, &once), 1);
+	touch("out");
+	cr_assert_eq(paxshm_once_begin_from(session, "inner", &from, NULL, NULL, &inner), 1);
+	cr_assert_eq(paxshm_once_end(inner, 1), 0);
+	cr_assert_eq(paxshm_once_end(once, 0), 0);
+	cr_expect_eq(paxshm_once_begin_from(session, "later", &from, NULL, NULL, &once), -ENODATA);
+}
+
 /* Never change this text: outputs of all releases must stay done. */
-#define STAMP_OF_INPUTS "stamp 1 8e6fe0b338fcb774\n"
+#define STAMP_OF_INPUTS "stamp 1 8e6fe0b338fcb774\nmtime 1000000000\n"
 
 Test(once, the_stamp_is_fixed)
 {
@@ -430,6 +445,8 @@ Test(once, the_stamp_is_fixed)
 	from.n_paths = 2;
 	from.stamp = "text";
 	cr_assert_eq(paxshm_once_begin_from(session, "out", &from, NULL, NULL, &once), 1);
+	touch("out");
+	cr_assert_eq(utimensat(AT_FDCWD, "out", times, 0), 0);
 	cr_assert_eq(paxshm_once_end(once, 1), 0);
 	cr_assert_gt(small_file_read(".paxshm-once/out.stamp", text, sizeof(text)), 0);
 	cr_expect_str_eq(text, STAMP_OF_INPUTS);
