@@ -7,16 +7,30 @@
 #include "lib/file/file_key.h"
 #include "lib/locks/lock.h"
 #include "lib/private.h"
+#include "lib/session/silent_host.h"
 
 /* ---- the lock ---- */
 
-/* The holder of a silent host has no pid. Only an acquire finds out whether that host still has its locks. */
+/* Returns whether a job that is suspended or cut off has the lock. A query of that job would go unanswered for a second,
+ * and so delay every piece that an idle worker takes over. */
+static bool is_kept_by_silent_host(paxshm_session *s, const char *key, size_t len)
+{
+	struct paxshm_lock_info info = PAXSHM_INIT(info);
+
+	if (paxshm_look(s, key, len, &info) < 0 || info.mode != PAXSHM_EX)
+		return false;
+	return silence_lasts(silent_host_state(s, info.owner.host_id));
+}
+
+/* The holder of any other silent host has no pid. Only an acquire finds out whether it still has its locks. */
 bool each_piece_has_holder(struct each_list *list, paxshm_session *s, uint32_t piece)
 {
 	char path[PATH_MAX], key[FILE_KEY_BYTES];
 	struct paxshm_who holder = PAXSHM_INIT(holder);
 	size_t len = (size_t)file_key_make(each_list_path(list, piece, path), key);
 
+	if (is_kept_by_silent_host(s, key, len))
+		return true;
 	return paxshm_holder(s, key, len, 0, &holder) == 0 && holder.pid;
 }
 
