@@ -11,8 +11,8 @@
 
 /* ---- the lock ---- */
 
-/* Returns whether a job that is suspended or cut off has the lock. A query of that job would go unanswered for a second,
- * and so delay every piece that an idle worker takes over. */
+/* Returns whether a job that is suspended or cut off has the lock. A query of that job would go unanswered for a
+ * second, and so delay every piece that an idle worker takes over. */
 static bool is_kept_by_silent_host(paxshm_session *s, const char *key, size_t len)
 {
 	struct paxshm_lock_info info = PAXSHM_INIT(info);
