@@ -7,31 +7,17 @@
 #include "lib/base/clock.h"
 #include "lib/base/print.h"
 #include "lib/file/file_key.h"
-#include "lib/key/deadlock_watch.h"
+#include "lib/once/once.h"
 #include "lib/session/wait_notice.h"
 
 #define QUIET_NS (10 * NS_PER_S)
 
-/* A background process keeps the environment of a lock after its release, so the holder must match, too. */
-static bool is_held_around(paxshm_session *s, const char *key, size_t len)
-{
-	struct paxshm_lock_info info = PAXSHM_INIT(info);
-	struct paxshm_who holder = PAXSHM_INIT(holder);
-	uint64_t token;
-
-	if (!deadlock_is_enclosed(s, key, len, &token))
-		return false;
-	if (paxshm_holder(s, key, len, 0, &holder) == 0 && holder.token == token)
-		return true;
-	return paxshm_look(s, key, len, &info) == 0 && info.mode == PAXSHM_PR && info.owner.pid;
-}
-
 int each_wait_refuse_own_lock(struct each_list *list, paxshm_session *s, uint32_t piece)
 {
 	char path[PATH_MAX], key[FILE_KEY_BYTES];
-	size_t len = (size_t)file_key_make(each_list_path(list, piece, path), key);
 
-	if (!deadlock_thread_holds(s, key, len) && !is_held_around(s, key, len))
+	(void)file_key_make(each_list_path(list, piece, path), key);
+	if (!once_waits_for_itself(s, key))
 		return 0;
 	print_error(
 		"paxshm: %s: this worker would wait for itself or for the paxctl around it, which holds the lock of "

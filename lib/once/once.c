@@ -113,9 +113,8 @@ static int acquire(const struct wait *w, paxshm_lock_handle *l, const struct pax
 	return lock_acquire_within(l, how, w->limit, how->mode == PAXSHM_PR ? NULL : w->grant);
 }
 
-/* Returns whether this thread holds the key, or a paxctl around this process does. The environment alone is no proof of
- * the latter, because a background process keeps it after the release. */
-static bool waits_for_itself(paxshm_session *s, const char *key)
+/* The environment alone proves no enclosing lock, because a background process keeps it after the release. */
+bool once_waits_for_itself(paxshm_session *s, const char *key)
 {
 	struct paxshm_lock_info info = PAXSHM_INIT(info);
 	struct paxshm_who holder = PAXSHM_INIT(holder);
@@ -143,7 +142,7 @@ static int acquire_unless_done(const struct wait *w, paxshm_lock_handle *l)
 		try.no_quorum = PAXSHM_RETURN;
 	int rc = acquire(w, l, &try);
 
-	if (rc == -EBUSY && may_wait && !w->how->deadline_ns && waits_for_itself(l->session, (const char *)l->key))
+	if (rc == -EBUSY && may_wait && !w->how->deadline_ns && once_waits_for_itself(l->session, (const char *)l->key))
 		return -EDEADLK;
 	/* A try also fails after a long outage, for which the caller may want to wait. */
 	if ((rc == -EBUSY || rc == -ENETUNREACH) && may_wait) {

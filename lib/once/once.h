@@ -96,4 +96,7 @@ int once_finish(paxshm_once *once, enum once_ending ending);
  * suit once. */
 int once_split_options(const struct paxshm_acquire *how, struct paxshm_acquire *ret_how, enum once_mode *ret_mode);
 
+/* Returns whether this thread holds the key, or a paxctl around this process does. */
+bool once_waits_for_itself(paxshm_session *s, const char *key);
+
 #endif
