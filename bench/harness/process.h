@@ -22,4 +22,7 @@ int process_each_file(pid_t pid, void (*visit)(void *context, const struct stat 
 /* Returns the processor time of all threads of the process, or 0 if that is unknown. */
 uint64_t process_cpu_ns(pid_t pid);
 
+/* Creates a file with this text, or writes a setting of the kernel. After a failure, errno says why. */
+bool process_write_file(const char *path, const char *text);
+
 #endif

@@ -13,6 +13,7 @@
 #include <string.h>
 #include <sys/ioctl.h>
 
+#include "bench/harness/process.h"
 #include "bench/harness/sync.h"
 #include "lib/base/print.h"
 
@@ -113,16 +114,6 @@ static bool change_route(uint16_t type)
 
 /* ---- the namespace and its devices ---- */
 
-static bool write_file(const char *path, const char *text)
-{
-	int fd = open(path, O_WRONLY | O_CLOEXEC);
-	bool written = fd >= 0 && write(fd, text, strlen(text)) >= 0;
-
-	if (fd >= 0)
-		close(fd);
-	return written;
-}
-
 /* Enters a new network namespace. A user namespace, if needed, keeps the ids, so that no child gains privilege. */
 static bool enter_namespace(void)
 {
@@ -131,8 +122,8 @@ static bool enter_namespace(void)
 	snprintf(users, sizeof(users), "%u %u 1", geteuid(), geteuid());
 	snprintf(groups, sizeof(groups), "%u %u 1", getegid(), getegid());
 	return unshare(CLONE_NEWNET) == 0 ||
-	       (unshare(CLONE_NEWUSER | CLONE_NEWNET) == 0 && write_file("/proc/self/setgroups", "deny") &&
-		write_file("/proc/self/uid_map", users) && write_file("/proc/self/gid_map", groups));
+	       (unshare(CLONE_NEWUSER | CLONE_NEWNET) == 0 && process_write_file("/proc/self/setgroups", "deny") &&
+		process_write_file("/proc/self/uid_map", users) && process_write_file("/proc/self/gid_map", groups));
 }
 
 static bool configure(unsigned long what, struct ifreq device)
@@ -151,7 +142,8 @@ static bool make_devices(void)
 	       configure(SIOCSIFMTU, (struct ifreq){ .ifr_name = DEVICE, .ifr_mtu = MTU }) &&
 	       configure(SIOCSIFFLAGS, (struct ifreq){ .ifr_name = DEVICE, .ifr_flags = IFF_UP }) &&
 	       configure(SIOCSIFFLAGS, (struct ifreq){ .ifr_name = "lo", .ifr_flags = IFF_UP }) &&
-	       write_file(DEVICE_SETTINGS "route_localnet", "1") && write_file(DEVICE_SETTINGS "accept_local", "1");
+	       process_write_file(DEVICE_SETTINGS "route_localnet", "1") &&
+	       process_write_file(DEVICE_SETTINGS "accept_local", "1");
 }
 
 /* Sets up the namespace, device and routes. Returns NULL, or the step that failed. */
