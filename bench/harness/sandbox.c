@@ -24,7 +24,6 @@
 #include "lib/base/base.h"
 #include "lib/process/fork.h"
 #include "lib/process/spawn.h"
-#include "shm/atom.h"
 
 #define ACCOUNT "1000"
 #define DATA "/run/data"
@@ -100,11 +99,11 @@ int sandbox_run(void (*function)(void *context), void *context)
 
 /* ---- slow syncs: the kernel hands each to a thread of this process, so the programs run unchanged ---- */
 
-static uint32_t syncs;
+static _Atomic unsigned syncs;
 
 unsigned sandbox_syncs(void)
 {
-	return atom_load_relaxed(&syncs);
+	return syncs;
 }
 
 #ifdef SECCOMP_RET_USER_NOTIF
@@ -118,7 +117,7 @@ static void *answer_syncs(void *)
 
 		if (ioctl(listener, SECCOMP_IOCTL_NOTIF_RECV, &call) < 0)
 			continue; /* The caller was interrupted or killed. */
-		atom_add_relaxed(&syncs, 1u);
+		syncs++;
 		usleep(sync_ms * 1000);
 		ioctl(listener, SECCOMP_IOCTL_NOTIF_SEND, &(struct seccomp_notif_resp){ .id = call.id });
 	}
