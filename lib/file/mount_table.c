@@ -2,6 +2,7 @@
 #define _GNU_SOURCE
 #include "lib/file/mount_table.h"
 
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
@@ -60,4 +61,71 @@ const struct mount_entry *mount_table_next(struct mount_table *table)
 		if (parse(table->line, &table->entry))
 			return &table->entry;
 	return NULL;
+}
+
+/* ---- the copy ---- */
+
+static struct mount_list *_Atomic kept;
+
+static void list_free(struct mount_list *list)
+{
+	if (!list)
+		return;
+	for (size_t i = 0; i < list->n; i++)
+		free(list->mounts[i].line);
+	free(list->mounts);
+	free(list);
+}
+
+/* Each entry takes its line away from the table. Returns false if memory is short. */
+static bool list_fill(struct mount_list *list, struct mount_table *table)
+{
+	size_t capacity = 0;
+
+	for (const struct mount_entry *entry; (entry = mount_table_next(table));) {
+		if (list->n == capacity) {
+			capacity = 2 * capacity + 32;
+			struct listed_mount *mounts = reallocarray(list->mounts, capacity, sizeof(*mounts));
+
+			if (!mounts)
+				return false;
+			list->mounts = mounts;
+		}
+		list->mounts[list->n++] = (struct listed_mount){ *entry, table->line };
+		table->line = NULL;
+		table->size = 0;
+	}
+	return true;
+}
+
+struct mount_list *mount_list_read(void)
+{
+	time_t second = time(NULL);
+	struct mount_table table = mount_table_open("/proc/thread-self/mountinfo");
+	struct mount_list *list = table.file ? calloc(1, sizeof(*list)) : NULL;
+
+	if (list && list_fill(list, &table)) {
+		list->second = second;
+	} else {
+		list_free(list);
+		list = NULL;
+	}
+	mount_table_close(&table);
+	return list;
+}
+
+struct mount_list *mount_list_take(void)
+{
+	struct mount_list *list = atomic_exchange(&kept, NULL);
+
+	if (list && list->second == time(NULL))
+		return list;
+	list_free(list);
+	return NULL;
+}
+
+void mount_list_keep(struct mount_list *list)
+{
+	if (list)
+		list_free(atomic_exchange(&kept, list));
 }

@@ -8,6 +8,7 @@
 
 #include <stdio.h>
 #include <sys/types.h>
+#include <time.h>
 
 /* The texts are unescaped. */
 struct mount_entry {
@@ -34,5 +35,23 @@ void mount_table_close(struct mount_table *table);
 
 /* Returns the next mount, or NULL at the end. It is valid until the next call. Malformed lines are skipped. */
 const struct mount_entry *mount_table_next(struct mount_table *table);
+
+/* The table can have thousands of lines, so a process keeps a copy for the rest of the second in which it has read it.
+ * One thread at a time has that copy. There is no mutex, which fork() could leave locked. */
+struct mount_list {
+	time_t second;
+	size_t n;
+	struct listed_mount {
+		struct mount_entry entry;
+		char *line; /* has the entry's texts */
+	} *mounts;
+};
+
+/* Reads the table of the calling thread. Returns NULL if it is unreadable, or if memory is short. */
+struct mount_list *mount_list_read(void);
+/* Takes the copy, or returns NULL if there is none of this second. It may lack a mount that has just appeared. */
+struct mount_list *mount_list_take(void);
+/* Makes a list the copy that the process keeps. It accepts NULL. */
+void mount_list_keep(struct mount_list *list);
 
 #endif

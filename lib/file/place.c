@@ -2,12 +2,20 @@
 #define _GNU_SOURCE
 #include "lib/file/place.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "lib/base/base.h"
 #include "lib/file/mount_table.h"
+
+/* The headers of RHEL 8 lack the id of the mount in struct statx. */
+#define MOUNT_ID_MASK 0x1000u
+#define MOUNT_ID_OFFSET 0x90
 
 static enum mount_kind kind_of(const char *type)
 {
@@ -65,32 +73,98 @@ static uint64_t place_of_source(const struct mount_entry *e, enum mount_kind kin
 	return hash_names(0, e->source, strlen(e->source));
 }
 
-/* Finds the longest mount point that begins the path. Returns false if an entry of the path's directory, which has
- * `directory_len` bytes with its slash, is a mount point: the answer then depends on the file's name. */
-static bool look_up(const char *path, size_t directory_len, struct mount *ret)
-{
-	struct mount_table table = mount_table_open("/proc/thread-self/mountinfo");
-	bool is_for_directory = true;
+/* ---- finding the mount of a path ---- */
 
-	*ret = (struct mount){ .kind = MOUNT_LOCAL, .has_locks = true };
-	for (const struct mount_entry *e; (e = mount_table_next(&table));) {
-		size_t len = strcmp(e->point, "/") ? strlen(e->point) : 0;
+struct finding {
+	struct mount mount;
+	bool is_for_directory; /* No entry of the path's directory is a mount point, so the name does not matter. */
+	int id;                /* The mount table shows the mount with this id and device. */
+	dev_t device;
+};
+
+static size_t point_len_of(const struct mount_entry *e)
+{
+	return strcmp(e->point, "/") ? strlen(e->point) : 0;
+}
+
+static struct mount describe(const struct mount_entry *e)
+{
+	enum mount_kind kind = kind_of(e->type);
+	uint64_t source = place_of_source(e, kind);
+
+	return (struct mount){ .kind = kind,
+			       .has_locks = has_locks(e, kind),
+			       .is_part = strcmp(e->root, "/") != 0,
+			       .is_overlay = !strcmp(e->type, "overlay"),
+			       .is_automount = !strcmp(e->type, "autofs"),
+			       .point_len = point_len_of(e),
+			       .place = hash_names(source, e->root, strlen(e->root)),
+			       .source = source };
+}
+
+/* Finds the longest mount point that begins the path, whose directory has `directory_len` bytes with its slash. It then
+ * gives the list, which may be NULL, to mount_list_keep(). */
+static struct finding look_up(struct mount_list *list, const char *path, size_t directory_len)
+{
+	struct finding found = { .mount = { .kind = MOUNT_LOCAL, .has_locks = true },
+				 .is_for_directory = true,
+				 .id = -1 };
+	const struct mount_entry *longest = NULL;
+
+	for (size_t i = 0, longest_len = 0; list && i < list->n; i++) {
+		const struct mount_entry *e = &list->mounts[i].entry;
+		size_t len = point_len_of(e);
 
 		if (len && !strncmp(e->point, path, directory_len) && !strchr(e->point + directory_len, '/'))
-			is_for_directory = false;
-		if (len < ret->point_len || strncmp(path, e->point, len) != 0 || (path[len] && path[len] != '/'))
+			found.is_for_directory = false;
+		if (len < longest_len || strncmp(path, e->point, len) != 0 || (path[len] && path[len] != '/'))
 			continue;
-		ret->kind = kind_of(e->type);
-		ret->has_locks = has_locks(e, ret->kind);
-		ret->point_len = len;
-		ret->is_part = strcmp(e->root, "/") != 0;
-		ret->is_overlay = !strcmp(e->type, "overlay");
-		ret->is_automount = !strcmp(e->type, "autofs");
-		ret->source = place_of_source(e, ret->kind);
-		ret->place = hash_names(ret->source, e->root, strlen(e->root));
+		longest = e;
+		longest_len = len;
 	}
-	mount_table_close(&table);
-	return is_for_directory;
+	if (longest) {
+		found.mount = describe(longest);
+		found.id = longest->id;
+		found.device = longest->device;
+	}
+	mount_list_keep(list);
+	return found;
+}
+
+/* Returns whether the kernel has the path's nearest existing directory in the mount that was found. Before Linux 5.8 it
+ * tells only the device. The client of a network file system answers from its cache. */
+static bool is_confirmed(const struct finding *found, const char *path, size_t directory_len)
+{
+	char directory[PATH_MAX];
+	struct statx about;
+	uint64_t id;
+
+	snprintf(directory, sizeof(directory), "%.*s", (int)directory_len, path);
+	while (statx(AT_FDCWD, directory, AT_STATX_DONT_SYNC, MOUNT_ID_MASK, &about) < 0) {
+		char *slash = memrchr(directory, '/', strlen(directory) - 1);
+
+		if (errno != ENOENT || !slash)
+			return false;
+		slash[1] = '\0';
+	}
+	if (!(about.stx_mask & MOUNT_ID_MASK))
+		return makedev(about.stx_dev_major, about.stx_dev_minor) == found->device;
+	memcpy(&id, (const char *)&about + MOUNT_ID_OFFSET, sizeof(id));
+	return id == (uint64_t)found->id;
+}
+
+/* The process's copy of the table serves unless a mount has appeared or expired on this path. */
+static struct finding find(const char *path, size_t directory_len)
+{
+	struct mount_list *copy = mount_list_take();
+
+	if (copy) {
+		struct finding found = look_up(copy, path, directory_len);
+
+		if (is_confirmed(&found, path, directory_len))
+			return found;
+	}
+	return look_up(mount_list_read(), path, directory_len);
 }
 
 /* An idle mount may have expired since the path was resolved. With "/." at its end, even a mount point is entered. */
@@ -102,7 +176,7 @@ static void trigger_automount(const char *path)
 	(void)!access(inside, F_OK);
 }
 
-/* The table can have thousands of lines, so each thread keeps its last answer for the present second. */
+/* A lock asks several times, so each thread keeps its last answer for the present second. */
 struct mount place_find_mount(const char *path)
 {
 	static __thread struct mount answer;
@@ -112,14 +186,15 @@ struct mount place_find_mount(const char *path)
 
 	if (question == answered)
 		return answer;
-	bool is_for_directory = look_up(path, directory_len, &answer);
+	struct finding found = find(path, directory_len);
 
-	if (answer.is_automount) {
+	if (found.mount.is_automount) {
 		trigger_automount(path);
-		(void)look_up(path, directory_len, &answer);
-		is_for_directory = false;
+		found = look_up(mount_list_read(), path, directory_len);
+		found.is_for_directory = false;
 	}
-	answered = is_for_directory ? question : 0;
+	answered = found.is_for_directory ? question : 0;
+	answer = found.mount;
 	return answer;
 }
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * place: where a path lies in its file system, whatever the mount point is. A place is a hash, and a stored format
- * (docs/dev/protocol.md). Only the mount table is read, so a call waits for a file server only if the automounter
- * must mount the path first.
+ * (docs/dev/protocol.md). It comes from the mount table, which a process reads about once a second. In between,
+ * it asks the kernel whether each further directory is still in its mount, which may wait for a file server.
  *
  * Used by: the second key of a file, tree.c, pool_file.c, range_lock.c, and the agent of a pool's member.
  */

@@ -76,7 +76,8 @@ static uint64_t refresh(const struct paxshm_lock_handle *l, const char *written)
 
 	if (!resolve(l, written, path))
 		return 0;
-	path_refresh(path);
+	if (!l->file || !l->file->is_path_refreshed)
+		path_refresh(path);
 	unsigned properties = file_system_properties(path);
 
 	if (!(properties & FS_KEEPS_PAGES))
@@ -119,6 +120,8 @@ void file_cache_refresh(struct paxshm_lock_handle *l)
 		if (delegation)
 			atom_store_release(entry, last);
 	}
+	if (l->file)
+		l->file->is_path_refreshed = false;
 	atom_store_relaxed(&l->writes_back, (bool)(last & WRITES_BACK));
 }
 

@@ -48,6 +48,7 @@ struct file_exclusion {
 	uint32_t refusals;               /* of the byte-range locks, since the keys were last granted */
 	uint32_t rounds;                 /* how often it has begun anew */
 	bool is_behind_other;            /* it has given the keys back because another service holds the file */
+	bool is_path_refreshed;          /* it has called path_refresh() when it already excluded all other holders */
 	struct link_key **links_of_call; /* the link keys that the same paxshm_lock_many() has taken, or NULL */
 };
 

@@ -23,9 +23,11 @@ static thread_local struct range_obstacle obstacle; /* paxshm_strerror() refers 
 /* ---- whether a file needs byte-range locks ---- */
 
 /* Returns as pool_file_decide(), and remembers the answer for the file's directory. */
-static int decide(const struct paxshm_session *s, const char *path, uint64_t period)
+static int decide(const struct paxshm_lock_handle *l, uint64_t period)
 {
 	static uint64_t known[DIRECTORIES]; /* atomic */
+	const struct paxshm_session *s = l->session;
+	const char *path = l->file->path;
 	uint64_t question = hash_bytes(hash_mix(s->serial) ^ period, path, (size_t)(strrchr(path, '/') - path));
 	uint64_t *entry = &known[question % DIRECTORIES], last = atom_load_relaxed(entry);
 	struct lock_service service = files_service(s);
@@ -34,6 +36,7 @@ static int decide(const struct paxshm_session *s, const char *path, uint64_t per
 		return (int)(last & NEED_BITS);
 	int rc = pool_file_decide(path, &service, obstacle.why);
 
+	l->file->is_path_refreshed = rc == RANGE_NEEDLESS;
 	if (rc == RANGE_UNMARKED)
 		rc = files_check_unmarked(s, path) ?: RANGE_NEEDLESS;
 	else if (rc == -EHOSTDOWN)
@@ -50,7 +53,7 @@ static int update_need(const struct paxshm_lock_handle *l)
 
 	if (x->need_period == period && x->need == RANGE_NEEDLESS)
 		return 0;
-	int rc = decide(l->session, x->path, period);
+	int rc = decide(l, period);
 
 	if (rc == RANGE_NEEDLESS && pool_file_misses(x->path, l->session->files.user))
 		rc = RANGE_NEEDED;
@@ -119,10 +122,15 @@ static int take(struct paxshm_lock_handle *l, const struct paxshm_acquire *how)
 
 int file_range_try(struct paxshm_lock_handle *l, const struct paxshm_acquire *how)
 {
+	struct file_exclusion *x = l->file;
+
+	x->is_path_refreshed = false;
 	int rc = update_need(l);
 
-	if (rc == 0 && l->file->need != RANGE_NEEDLESS)
+	if (rc == 0 && x->need != RANGE_NEEDLESS) {
+		x->is_path_refreshed = false; /* Another service may change the file until this one has its locks. */
 		rc = take(l, how);
+	}
 	if (rc == -EBUSY)
 		explain(l);
 	if (rc == -ENOLCK)

@@ -26,7 +26,7 @@ enum range_need {
 /* Returns the enum range_need of a resolved path. Otherwise it returns an error as range_lock_acquire() does, with the
  * text of -EHOSTDOWN in `why`. The answer holds for the file's directory and for some seconds, but only while the
  * caller stays a member of the service. The call may wait for the file server, and watches another pool for some
- * seconds. */
+ * seconds. It begins with path_refresh(), which the caller need not repeat after RANGE_NEEDLESS. */
 int pool_file_decide(const char *path, const struct lock_service *service, char why[HIDDEN_WHY_BYTES]);
 
 /* Returns whether the file itself needs byte-range locks although its directory does not, or true after an error. For

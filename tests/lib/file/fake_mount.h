@@ -19,12 +19,14 @@
 
 static char top[] = "/tmp/paxshm-hidden-test.XXXXXX", mounts[1024];
 static time_t seconds_ahead;
+static unsigned tables_read;
 
 /* NOLINTBEGIN(misc-definitions-in-headers) */
 FILE *fopen(const char *name, const char *mode)
 {
 	FILE *(*real)(const char *, const char *) = dlsym(RTLD_NEXT, "fopen");
 
+	tables_read += strstr(name, "/mountinfo") != NULL;
 	return *mounts && strstr(name, "/mountinfo") ? fmemopen(mounts, strlen(mounts), "r") : real(name, mode);
 }
 

@@ -3,6 +3,10 @@
 #define _GNU_SOURCE
 #include "lib/file/place.h"
 
+#include <sched.h>
+#include <sys/mount.h>
+#include <sys/stat.h>
+
 #include "tests/lib/file/fake_mount.h"
 
 Test(place, all_paths_of_a_file_have_one_place)
@@ -37,6 +41,39 @@ Test(place, a_mount_that_has_expired_is_mounted_again)
 	after_access =
 		"1 0 0:4 / /projects rw - autofs auto.projects rw\n2 1 0:5 / /projects/lab rw - nfs4 s:/lab rw\n";
 	cr_expect_eq(place_find_mount("/projects/lab/table").kind, MOUNT_NFS4);
+}
+
+/* The two tests below use real mounts, on a tmpfs at /mnt that no other process sees. */
+static void mount_privately(void)
+{
+	if (unshare(CLONE_NEWNS) < 0 || mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) < 0 ||
+	    mount("own", "/mnt", "tmpfs", 0, NULL) < 0)
+		cr_skip_test("this user cannot mount");
+	cr_assert(mkdir("/mnt/in", 0700) == 0 && mkdir("/mnt/out", 0700) == 0);
+}
+
+Test(place, many_directories_share_one_reading_of_the_table)
+{
+	mount_privately();
+	time_t begun = time(NULL);
+
+	for (int i = 0; i < 100; i++) {
+		char path[64];
+
+		snprintf(path, sizeof(path), "/mnt/%s/absent-%d/f", i % 2 ? "in" : "out", i);
+		cr_assert_eq(place_find_mount(path).point_len, strlen("/mnt"));
+	}
+	cr_expect_leq(tables_read, 1 + time(NULL) - begun);
+}
+
+Test(place, a_mount_is_noticed_as_soon_as_it_appears_or_goes)
+{
+	mount_privately();
+	cr_expect_eq(place_find_mount("/mnt/in/f").point_len, strlen("/mnt"));
+	cr_assert_eq(mount("new", "/mnt/out", "tmpfs", 0, NULL), 0);
+	cr_expect_eq(place_find_mount("/mnt/out/absent/f").point_len, strlen("/mnt/out"));
+	cr_assert_eq(umount("/mnt/out"), 0);
+	cr_expect_eq(place_find_mount("/mnt/out/f").point_len, strlen("/mnt"));
 }
 
 Test(place, file_systems_with_one_source_differ)

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "lib/file/file_system.h"
+#include "lib/file/path.h"
 #include "lib/file_lock/hidden/pool_file.h"
 #include "lib/key/agent_grant.h"
 #include "lib/file_lock/file_exclusion.h"
@@ -39,11 +40,15 @@ int statx(int directory, const char *path, int flags, unsigned mask, struct stat
 	return -1;
 }
 
-/* Replaces lib/file_lock/hidden/pool_file.c, which would refresh the path, too. */
+/* Replaces lib/file_lock/hidden/pool_file.c, of whose calls only the refresh matters here. */
 int pool_file_decide(const char *path, const struct lock_service *service, char why[HIDDEN_WHY_BYTES])
 {
+	char copy[PATH_MAX];
+
 	*why = '\0';
-	return (void)path, (void)service, RANGE_NEEDLESS;
+	snprintf(copy, sizeof(copy), "%s", path);
+	path_refresh(copy);
+	return (void)service, RANGE_NEEDLESS;
 }
 
 bool pool_file_misses(const char *, uid_t)
