@@ -167,7 +167,9 @@ void slot_main(paxshm_each *each, struct each_options *options, atomic_flag *has
 	struct paxshm_piece piece = PAXSHM_INIT(piece);
 	int rc;
 
-	slot = (struct slot){ .each = each, .options = options, .lock = options->lock };
+	slot.each = each;
+	slot.options = options;
+	slot.lock = options->lock;
 	if (!options->is_shell_line)
 		allocate_words(&slot);
 	lock_run_begin(&slot.run, &slot.lock);

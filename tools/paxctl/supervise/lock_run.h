@@ -18,7 +18,8 @@ struct lock_run {
 	int status;                   /* paxctl will end with this status of waitpid(), normally the command's. */
 };
 
-/* Joins the pool, and forks the guard. It returns only in the guard. */
+/* Joins the pool, and forks the guard. It returns only in the guard. `r` is zeroed, and best static: on the stack,
+ * each of its many pages would be touched. */
 void lock_run_begin(struct lock_run *r, struct lock_options *options);
 /* Makes a handle for each key, in `s` or else in a new session. */
 void lock_run_open(struct lock_run *r, struct lock_options *options, paxshm_session *s);
