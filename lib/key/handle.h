@@ -36,6 +36,7 @@ struct paxshm_lock_handle { /* the uncontended path needs the first two cache li
 	bool died;           /* the previous exclusive holder died while it held the lock */
 	bool writes_back;    /* atomic: the key is that of a file which each release must write back (file_cache.h) */
 	bool is_file;        /* key_is_path(), and the job is not private. Written once */
+	bool busy;           /* a thread is acquiring or releasing it without the mutex */
 	struct share_note *note;     /* PR: its note if it shares the lock without the agent (local_share.h), or NULL */
 	uint32_t place;              /* the index of the note that it used last */
 	uint64_t refreshed;          /* what file_cache_refresh_is_due() compares with; 0: nothing */
@@ -44,7 +45,6 @@ struct paxshm_lock_handle { /* the uncontended path needs the first two cache li
 	uint64_t partner;              /* of a file's two keys: the field of that name in struct ring_request */
 	uint64_t claim;                /* PR without a note: the agent's number of this request */
 	uint64_t streak, streak_token; /* the streak of the acquisition with that token (file_cache.h); 0: none */
-	bool busy;                     /* a thread is acquiring or releasing it without the mutex */
 	uint8_t withheld;              /* atomic: see handle_withhold() */
 	uint16_t async_slot;           /* 1 + the call slot of its asynchronous acquire, which keeps it busy; 0: none */
 	bool told_lost;                /* atomic: EVENT_LOST was delivered; only set once the handle is BIAS_SHARED */

@@ -29,6 +29,8 @@ static void table_free(struct paxshm_session *s, struct thread_handles **at)
 			else
 				handle_free(l);
 		}
+	if (t == s->by_key.of_main)
+		atom_store_relaxed(&s->by_key.main_thread, (uint64_t)0);
 	s->by_key.quotas -= t->quota;
 	s->by_key.n--;
 	*at = t->next;
@@ -104,10 +106,16 @@ struct thread_handles *thread_handles_of(struct paxshm_session *s)
 		s->by_key.first = t;
 		s->by_key.n++;
 	}
-	pthread_mutex_unlock(&s->mutex);
 	if (t && !t->n_buckets)
 		grow(t);
-	return t && t->n_buckets ? t : NULL;
+	bool is_usable = t && t->n_buckets;
+
+	if (is_usable && thread_id == getpid() && !s->by_key.of_main) {
+		s->by_key.of_main = t;
+		atom_store_relaxed(&s->by_key.main_thread, bias_this_thread());
+	}
+	pthread_mutex_unlock(&s->mutex);
+	return is_usable ? t : NULL;
 }
 
 /* Frees an idle handle: usually the one that caused the previous eviction, and otherwise a random one. So a loop that
@@ -142,43 +150,62 @@ static __attribute__((noinline)) void make_room(struct thread_handles *t, struct
 		evict(t);
 }
 
-/* This hash takes 16 bytes in each step, and a fifth of the time of hash_bytes(). It never leaves the process. */
+/* This hash takes 16 bytes in each step, and no multiplication in the loop waits for another. It never leaves the
+ * process. */
 static uint32_t hash_of(const unsigned char *key, size_t len)
 {
 	uint64_t hash = 0, first, second;
 
 	for (; len > KEY_SHORT; key += KEY_SHORT, len -= KEY_SHORT)
-		hash = key_short_hash(word_at(key), word_at(key + 8) ^ hash, 0);
+		hash += key_short_hash(word_at(key), word_at(key + 8), (uint32_t)len);
 	key_short_words(key, (uint32_t)len, &first, &second);
-	return (uint32_t)hash_mix(key_short_hash(first, second ^ hash, 0));
+	return (uint32_t)key_short_hash(hash + key_short_hash(first, second, 0), 0, 0);
+}
+
+static __attribute__((noinline)) struct paxshm_lock_handle *add(struct thread_handles *t, struct paxshm_session *s,
+								const void *key, size_t len, uint32_t hash)
+{
+	struct paxshm_lock_handle *l = handle_new(s, key, len, t->thread);
+
+	if (!l)
+		return NULL;
+	/* The table stays sparse, because each collision costs a mispredicted branch. */
+	if (8 * ++t->n > t->n_buckets && t->n_buckets < 2 * IDLE_SHARED)
+		grow(t);
+	l->hash = hash;
+	insert(t, l);
+	return l;
+}
+
+/* The misses of the acquire then overlap with the comparison of the keys. */
+static void prefetch_for_acquire(const struct paxshm_lock_handle *l)
+{
+	__builtin_prefetch(&l->token, 1);
+	__builtin_prefetch(l->gate_at, 1);
+	__builtin_prefetch(l->terms);
 }
 
 struct paxshm_lock_handle *thread_handles_find(struct thread_handles *t, struct paxshm_session *s, const void *key,
 					       size_t len, bool create)
 {
 	uint32_t hash = hash_of(key, len);
-	struct paxshm_lock_handle *l = *bucket_of(t, hash);
+	struct paxshm_lock_handle *l = *bucket_of(t, hash), *last = t->last;
 
-	while (l && !(l->hash == hash && l->key_len == len && memcmp(l->key, key, len) == 0))
+	if (l)
+		prefetch_for_acquire(l);
+	while (l && unlikely(l->hash != hash || l->key_len != len || memcmp(l->key, key, len) != 0))
 		l = l->bucket_next;
-	if (!l) {
-		if (!create || !(l = handle_new(s, key, len, t->thread)))
-			return NULL;
-		/* The table stays sparse, because each collision costs a mispredicted branch. */
-		if (8 * ++t->n > t->n_buckets && t->n_buckets < 2 * IDLE_SHARED)
-			grow(t);
-		l->hash = hash;
-		insert(t, l);
-	}
-	if (t->last && !atom_load_acquire(&t->last->depth) && !t->last->busy) {
-		handle_unlink(t->last);
+	if (unlikely(!l) && (!create || !(l = add(t, s, key, len, hash))))
+		return NULL;
+	if (last && !atom_load_acquire(&last->depth) && !last->busy) {
+		handle_unlink(last);
 		t->n_active--;
 	}
 	if (!l->link) {
 		handle_link(l, &t->active);
 		t->n_active++;
 	}
-	t->repeats = t->last == l;
+	t->repeats = last == l;
 	t->last = l;
 	if (unlikely(t->n - t->n_active > IDLE_EACH + t->quota))
 		make_room(t, s);

@@ -34,6 +34,10 @@ struct thread_handles {
 
 struct thread_tables { /* those of a session; under the mutex */
 	struct thread_handles *first;
+	/* The main thread finds its table here, without the mutex and without a call for TLS. Its bias_this_thread() is
+	 * atomic, or 0. That would not do for another thread, whose successor may get the same pointer. */
+	uint64_t main_thread;
+	struct thread_handles *of_main;
 	uint32_t n, n_after_sweep;
 	uint32_t quotas, evictions; /* the sums of all tables; `quotas` is at most IDLE_SHARED */
 };

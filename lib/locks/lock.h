@@ -33,6 +33,10 @@ ALWAYS_INLINE bool lock_release_at_once(struct paxshm_lock_handle *l)
 	return unlikely(atom_load_relaxed(&l->mode) != PAXSHM_EX) ? local_share_release(l) : local_lock_release(l);
 }
 
+/* These take over where the two functions above have failed, for an acquire without options and for a release. */
+int lock_acquire_slowly(struct paxshm_lock_handle *l, bool by_agent);
+int lock_release_slowly(struct paxshm_lock_handle *l);
+
 /* Validates the options. Returns 0, -EINVAL, or -ENOSYS for an unsupported mode. */
 int lock_options_check(const struct paxshm_acquire *how);
 
