@@ -8,8 +8,8 @@
 #include "tools/paxshmd/io/reactor_internal.h"
 
 /* The pause between two reads of a process's name equals the time since its adoption, within these bounds. It grows
- * because each read wakes the agent, and idle commands should cost nothing. */
-#define READ_MIN_NS NS_PER_MS
+ * because each read wakes the agent, and idle commands should cost nothing. A short one ends before the second read. */
+#define READ_MIN_NS (20 * NS_PER_MS)
 #define READ_MAX_NS (600 * NS_PER_S)
 #define READS_A_TURN 16u /* each takes some 10 us */
 
