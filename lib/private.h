@@ -41,6 +41,9 @@ void paxshm_declare(paxshm_session *s, uint32_t set, uint32_t clear);
 /* Lets this plain key refresh the file of its name (lib/file_lock/file_cache.h), even if it is no absolute path. */
 void paxshm_take_for_path(const char *key);
 
+/* Calls file_system_renounce_posix_locks() in the library's own copy of lib/file. */
+void paxshm_renounce_posix_locks(void);
+
 /* Finds the session that serves the files of `s`, and opens it as files_enter() does. It belongs to `s`, and its
  * handles may be mixed with those of `s` in paxshm_lock_many(). A private job, or one without a home, gets `s`. */
 int paxshm_files_session(paxshm_session *s, uint64_t *deadline_ns, paxshm_session **ret);

@@ -3,6 +3,7 @@
 #include <errno.h>
 
 #include "lib/file/file_key.h"
+#include "lib/file/file_system.h"
 #include "lib/file/path.h"
 #include "lib/private.h"
 
@@ -23,4 +24,9 @@ void paxshm_take_for_path(const char *key)
 {
 	if (*key && *key != '/')
 		(void)file_key_remember(key);
+}
+
+void paxshm_renounce_posix_locks(void)
+{
+	file_system_renounce_posix_locks();
 }

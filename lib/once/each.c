@@ -382,16 +382,32 @@ static int refuse_markers_among_results(struct paxshm_each *e)
 	return 0;
 }
 
-/* Replaces *shared with the result of a new survey. */
+/* Returns whether the plan's survey began after this worker did. The user may have removed outputs before that. */
+static bool is_fresh(const struct paxshm_each *e, struct each_team_plan shared)
+{
+	return shared.token >= e->team.arrival;
+}
+
+/* A check trusts what a fresh plan has found done. With stamps it does not, because a piece may have changed the input
+ * of another. */
+static enum each_survey_kind choose_survey(const struct paxshm_each *e, struct each_team_plan old, uint32_t n_checks)
+{
+	if (n_checks == 0)
+		return SURVEY_ALL;
+	return is_fresh(e, old) && !each_list_has_stamps(&e->list) ? SURVEY_CHECKS_UNDONE : SURVEY_CHECKS_ALL;
+}
+
+/* Replaces *shared with the result of a new survey. A plan that keeps marks of the old one is only as fresh as that. */
 static int make_plan(struct paxshm_each *e, struct each_team_plan *shared, uint32_t n_checks, struct wait_limit limit)
 {
 	struct each_team_plan old = *shared;
-	uint64_t id = 0;
+	enum each_survey_kind kind = choose_survey(e, old, n_checks);
+	uint64_t id = 0, token = kind == SURVEY_CHECKS_UNDONE ? old.token : e->team.token;
 	int rc = each_notes_list(&e->notes);
 
 	e->has_positions = false;
 	if (rc < 0 || (rc = sys_random(&id, sizeof(id))) < 0 ||
-	    (rc = each_survey(&e->plan, &e->notes, n_checks > 0, limit)) < 0)
+	    (rc = each_survey(&e->plan, &e->notes, kind, limit)) < 0)
 		return rc;
 	if ((rc = refuse_markers_among_results(e)) < 0)
 		return rc;
@@ -399,7 +415,7 @@ static int make_plan(struct paxshm_each *e, struct each_team_plan *shared, uint3
 	remove_notes_of_done_pieces(e);
 	if (n_checks >= EACH_ATTEMPTS && (rc = give_up_vanishing_pieces(e)) < 0)
 		return rc;
-	*shared = (struct each_team_plan){ e->plan.id, e->team.token, e->plan.n_undone, n_checks };
+	*shared = (struct each_team_plan){ e->plan.id, token, e->plan.n_undone, n_checks };
 	if ((rc = each_plan_write(&e->plan, &e->notes)) < 0 || (rc = each_team_publish(&e->team, *shared, old)) < 0)
 		return rc;
 	adopt_plan(e);
@@ -422,12 +438,6 @@ static int get_plan(struct paxshm_each *e, struct each_team_plan *ret_shared, st
 		rc = make_plan(e, ret_shared, 0, limit);
 	}
 	return rc < 0 ? rc : 1;
-}
-
-/* Returns whether the plan's survey began after this worker did. The user may have removed outputs before that. */
-static bool is_fresh(const struct paxshm_each *e, struct each_team_plan shared)
-{
-	return shared.token >= e->team.arrival;
 }
 
 /* Returns whether the plan leaves nothing for this run. */
@@ -601,7 +611,7 @@ int paxshm_each_look(paxshm_each *each)
 	each->has_positions = each->has_verdict = false;
 	if (each->list.n_pieces && (rc = each_notes_list_all_users(&each->notes)) < 0)
 		return rc;
-	if ((rc = each_survey(&each->plan, &each->notes, false, limit)) < 0)
+	if ((rc = each_survey(&each->plan, &each->notes, SURVEY_ALL, limit)) < 0)
 		return rc;
 	each_plan_seal(&each->plan, 0);
 	each->has_verdict = each->probes_locks = true;

@@ -27,6 +27,8 @@ struct directory {
 
 struct survey {
 	struct each_list *list;
+	const struct each_plan *plan;
+	enum each_survey_kind kind;
 	struct wait_limit limit;
 	uint32_t n_steps;
 	uint8_t *sightings; /* of each piece */
@@ -44,6 +46,11 @@ struct survey {
 static int step(struct survey *s)
 {
 	return ++s->n_steps % LIMIT_STEPS ? 0 : wait_limit_over(s->limit);
+}
+
+static bool stays_done(const struct survey *s, uint32_t piece)
+{
+	return s->kind == SURVEY_CHECKS_UNDONE && s->plan->marks[piece] == PLAN_DONE;
 }
 
 static size_t parent_length(const char *path)
@@ -75,6 +82,8 @@ static int find_directories(struct survey *s)
 	int rc = 0;
 
 	for (uint32_t piece = 0; rc == 0 && piece < s->list->n_pieces; piece++) {
+		if (stays_done(s, piece))
+			continue;
 		each_list_path(s->list, piece, path);
 		uint64_t hash = hash_bytes(0, path, parent_length(path));
 		uint32_t count = each_map_get(&counts, hash) + 1;
@@ -283,14 +292,16 @@ static int list_directories(struct survey *s)
 	return rc < 0 ? rc : list_all_outputs(s, FILE_AFTER);
 }
 
-static int mark_pieces(struct survey *s, struct each_plan *plan, const struct each_notes *notes, bool doubts_absence)
+static int mark_pieces(struct survey *s, struct each_plan *plan, const struct each_notes *notes)
 {
 	int rc = 0;
 
 	for (uint32_t piece = 0; rc == 0 && piece < plan->n_pieces; piece++) {
-		struct each_history history = each_notes_history(notes, piece);
+		if (stays_done(s, piece))
+			continue;
+		bool doubts_absence = s->kind != SURVEY_ALL && !each_notes_history(notes, piece).is_given_up;
 
-		if ((rc = is_done(s, piece, doubts_absence && !history.is_given_up)) < 0)
+		if ((rc = is_done(s, piece, doubts_absence)) < 0)
 			return rc;
 		if (rc)
 			plan->marks[piece] = PLAN_DONE;
@@ -315,10 +326,13 @@ static void release(struct survey *s)
 }
 
 /* The deadline is ignored, or a caller with short ones would never get a result. */
-int each_survey(struct each_plan *plan, const struct each_notes *notes, bool doubts_absence, struct wait_limit limit)
+int each_survey(struct each_plan *plan, const struct each_notes *notes, enum each_survey_kind kind,
+		struct wait_limit limit)
 {
 	struct survey s = {
 		.list = notes->list,
+		.plan = plan,
+		.kind = kind,
 		.limit = limit,
 		.sightings = calloc(plan->n_pieces + 1, sizeof(*s.sightings)),
 		.directories = calloc(plan->n_pieces / MANY_OUTPUTS + 1, sizeof(*s.directories)),
@@ -328,7 +342,7 @@ int each_survey(struct each_plan *plan, const struct each_notes *notes, bool dou
 	s.limit.deadline_ns = NEVER;
 	plan->id = 0;
 	if (s.sightings && s.directories && (rc = list_directories(&s)) == 0)
-		rc = mark_pieces(&s, plan, notes, doubts_absence);
+		rc = mark_pieces(&s, plan, notes);
 	release(&s);
 	return rc;
 }

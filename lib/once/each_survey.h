@@ -11,9 +11,16 @@
 #include "lib/once/each_plan.h"
 #include "lib/session/wait_limit.h"
 
-/* Sets the plan's marks, with the notes as they were last listed. A client's cache may show a finished output as
- * absent. With `doubts_absence`, that is checked for each piece that this run has not given up. Returns 0, -ENOMEM, or
- * as wait_limit_over(). */
-int each_survey(struct each_plan *plan, const struct each_notes *notes, bool doubts_absence, struct wait_limit limit);
+/* A client's cache may show a finished output as absent. A check looks again at each such piece, unless this run has
+ * given it up. */
+enum each_survey_kind {
+	SURVEY_ALL,
+	SURVEY_CHECKS_ALL,
+	SURVEY_CHECKS_UNDONE, /* The pieces that the plan marks as done stay so, without a look. */
+};
+
+/* Sets the plan's marks, with the notes as they were last listed. Returns 0, -ENOMEM, or as wait_limit_over(). */
+int each_survey(struct each_plan *plan, const struct each_notes *notes, enum each_survey_kind kind,
+		struct wait_limit limit);
 
 #endif

@@ -23,7 +23,7 @@
 /* This is the value of the turn. */
 struct each_team_plan {
 	uint64_t id;    /* 0: there is no plan */
-	uint64_t token; /* of the turn in which the survey was made */
+	uint64_t token; /* of the turn in which its oldest marks were made */
 	uint32_t n_undone;
 	uint32_t n_checks; /* So many surveys in a row were made when no piece seemed to be left. */
 };

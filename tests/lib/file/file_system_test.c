@@ -204,6 +204,13 @@ Test(file_system, one_thread_without_posix_locks_needs_no_child)
 	cr_expect(holds_in_one_thread(drops_without_child));
 }
 
+/* A test of Criterion has several threads. */
+Test(file_system, threads_need_no_child_if_they_have_renounced_posix_locks)
+{
+	file_system_renounce_posix_locks();
+	cr_expect(drops_without_child());
+}
+
 static bool keeps_own_lock(void)
 {
 	if (fcntl(file, F_SETLK, &(struct flock){ .l_type = F_WRLCK, .l_len = 1 }) < 0)

@@ -87,6 +87,10 @@ bool file_system_renews_name(const char *path, int flags)
 	return false;
 }
 
+void file_system_renounce_posix_locks(void)
+{
+}
+
 int file_system_statfs(const char *path, struct statfs *ret)
 {
 	return statfs(path, ret);

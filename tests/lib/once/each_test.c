@@ -3,8 +3,10 @@
 #define _GNU_SOURCE
 #include <criterion/criterion.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <ftw.h>
 #include <pthread.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -131,6 +133,22 @@ Test(each, a_new_worker_does_not_trust_an_earlier_check)
 	cr_assert_eq(paxshm_each_next(first, 0, &piece), 0);
 	cr_assert_eq(unlink("out/a"), 0);
 	finish(second, "a");
+	cr_assert_eq(paxshm_each_close(first), 0);
+	cr_assert_eq(paxshm_each_close(second), 0);
+}
+
+/* The first worker finds "a" done, and its check does not look again. The second one arrives before that check. */
+Test(each, a_check_that_skips_finished_pieces_does_not_serve_a_later_worker)
+{
+	cr_assert(mkdir("out", 0700) == 0 && close(creat("out/a", 0600)) == 0);
+	paxshm_each *first = open_worker(session), *second = open_worker(session);
+
+	finish(first, "b");
+	cr_assert_eq(unlink("out/a"), 0);
+	finish(second, "c");
+	cr_assert_eq(paxshm_each_next(first, 0, &piece), 0);
+	finish(second, "a");
+	cr_assert_eq(paxshm_each_next(second, 0, &piece), 0);
 	cr_assert_eq(paxshm_each_close(first), 0);
 	cr_assert_eq(paxshm_each_close(second), 0);
 }
