@@ -388,13 +388,13 @@ static bool is_fresh(const struct paxshm_each *e, struct each_team_plan shared)
 	return shared.token >= e->team.arrival;
 }
 
-/* A check trusts what a fresh plan has found done. With stamps it does not, because a piece may have changed the input
- * of another. */
+/* A check trusts what a fresh plan has found done, if the output is still there. With stamps it does not, because a
+ * piece may have changed the input of another. */
 static enum each_survey_kind choose_survey(const struct paxshm_each *e, struct each_team_plan old, uint32_t n_checks)
 {
 	if (n_checks == 0)
 		return SURVEY_ALL;
-	return is_fresh(e, old) && !each_list_has_stamps(&e->list) ? SURVEY_CHECKS_UNDONE : SURVEY_CHECKS_ALL;
+	return is_fresh(e, old) && !each_list_has_stamps(&e->list) ? SURVEY_CHECKS_CHANGES : SURVEY_CHECKS_ALL;
 }
 
 /* Replaces *shared with the result of a new survey. A plan that keeps marks of the old one is only as fresh as that. */
@@ -402,7 +402,7 @@ static int make_plan(struct paxshm_each *e, struct each_team_plan *shared, uint3
 {
 	struct each_team_plan old = *shared;
 	enum each_survey_kind kind = choose_survey(e, old, n_checks);
-	uint64_t id = 0, token = kind == SURVEY_CHECKS_UNDONE ? old.token : e->team.token;
+	uint64_t id = 0, token = kind == SURVEY_CHECKS_CHANGES ? old.token : e->team.token;
 	int rc = each_notes_list(&e->notes);
 
 	e->has_positions = false;

@@ -2,7 +2,8 @@
 /*
  * The listings follow the rule of a single look (output.c): an output is finished if it exists both before and after a
  * search that finds no record. A listing can miss a name that is created or removed during it, so each of these three
- * steps has a listing of its own.
+ * steps has a listing of its own. For a piece that is known to be done, the first one shows that its output is still
+ * there.
  */
 #define _GNU_SOURCE
 #include "lib/once/each_survey.h"
@@ -31,8 +32,8 @@ struct survey {
 	enum each_survey_kind kind;
 	struct wait_limit limit;
 	uint32_t n_steps;
-	uint8_t *sightings; /* of each piece */
-	bool has_seen_file;
+	uint8_t *sightings;  /* of each piece */
+	uint32_t n_doubtful; /* So many outputs were listed as files, but are not known to be done. */
 
 	struct directory *directories; /* These have many outputs. */
 	uint32_t n_directories;
@@ -48,9 +49,9 @@ static int step(struct survey *s)
 	return ++s->n_steps % LIMIT_STEPS ? 0 : wait_limit_over(s->limit);
 }
 
-static bool stays_done(const struct survey *s, uint32_t piece)
+static bool is_known_done(const struct survey *s, uint32_t piece)
 {
-	return s->kind == SURVEY_CHECKS_UNDONE && s->plan->marks[piece] == PLAN_DONE;
+	return s->kind == SURVEY_CHECKS_CHANGES && s->plan->marks[piece] == PLAN_DONE;
 }
 
 static size_t parent_length(const char *path)
@@ -82,8 +83,6 @@ static int find_directories(struct survey *s)
 	int rc = 0;
 
 	for (uint32_t piece = 0; rc == 0 && piece < s->list->n_pieces; piece++) {
-		if (stays_done(s, piece))
-			continue;
 		each_list_path(s->list, piece, path);
 		uint64_t hash = hash_bytes(0, path, parent_length(path));
 		uint32_t count = each_map_get(&counts, hash) + 1;
@@ -133,7 +132,7 @@ static void note_output(struct survey *s, const struct directory *d, const struc
 	s->sightings[piece] |= SEEN_AT_ALL;
 	if (entry->d_type == DT_REG) {
 		s->sightings[piece] |= as_file;
-		s->has_seen_file = true;
+		s->n_doubtful += !is_known_done(s, piece);
 	}
 }
 
@@ -243,8 +242,6 @@ static bool may_have_record(const struct survey *s, const struct directory *d, c
 {
 	char file[2 * PATH_MAX];
 
-	if (!s->records.n_entries && !s->has_unreadable)
-		return false;
 	stpcpy(stpcpy(file, d->resolved), output + parent_length(output));
 	for (const char *slash = file; slash; slash = strchr(slash + 1, '/')) {
 		uint64_t hash = record_hash(slash + 1);
@@ -259,12 +256,18 @@ static bool may_have_record(const struct survey *s, const struct directory *d, c
 /* Returns 1, 0 or -ENOMEM. A piece that `once` refuses is not done, and the worker that tries it says why. */
 static int is_done(struct survey *s, uint32_t piece, bool doubts_absence)
 {
+	uint8_t seen = s->sightings[piece];
+	bool was_seen_twice = seen & FILE_BEFORE && seen & FILE_AFTER;
+
+	if (seen & FILE_BEFORE && is_known_done(s, piece))
+		return 1;
+	if (was_seen_twice && !s->records.n_entries && !s->has_unreadable)
+		return 1;
 	char path[PATH_MAX];
 	const struct directory *d = listed_directory(s, each_list_path(s->list, piece, path));
-	uint8_t seen = s->sightings[piece];
 	paxshm_once *once;
 
-	if (d && seen & FILE_BEFORE && seen & FILE_AFTER && !may_have_record(s, d, path))
+	if (d && was_seen_twice && !may_have_record(s, d, path))
 		return 1;
 	if (!doubts_absence && (d ? !seen : lstat(path, &(struct stat){}) < 0))
 		return 0;
@@ -279,14 +282,14 @@ static int is_done(struct survey *s, uint32_t piece, bool doubts_absence)
 
 /* ---- all pieces ---- */
 
-/* A listing shows no stamps, so with stamps it only tells which outputs are absent. */
+/* A listing shows no stamps, so with stamps it only tells which outputs are absent. A few get looks of their own. */
 static int list_directories(struct survey *s)
 {
 	int rc = find_directories(s);
 
 	if (rc < 0 || (rc = list_all_outputs(s, FILE_BEFORE)) < 0)
 		return rc;
-	if (!s->has_seen_file || each_list_has_stamps(s->list))
+	if (s->n_doubtful < MANY_OUTPUTS || each_list_has_stamps(s->list))
 		return 0;
 	rc = search_records(s);
 	return rc < 0 ? rc : list_all_outputs(s, FILE_AFTER);
@@ -297,8 +300,6 @@ static int mark_pieces(struct survey *s, struct each_plan *plan, const struct ea
 	int rc = 0;
 
 	for (uint32_t piece = 0; rc == 0 && piece < plan->n_pieces; piece++) {
-		if (stays_done(s, piece))
-			continue;
 		bool doubts_absence = s->kind != SURVEY_ALL && !each_notes_history(notes, piece).is_given_up;
 
 		if ((rc = is_done(s, piece, doubts_absence)) < 0)

@@ -10,6 +10,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "lib/once/each.h"
 #include "lib/once/each_team.h"
 #include "tests/lib/one_session.h"
 
@@ -137,18 +138,52 @@ Test(each, a_new_worker_does_not_trust_an_earlier_check)
 	cr_assert_eq(paxshm_each_close(second), 0);
 }
 
-/* The first worker finds "a" done, and its check does not look again. The second one arrives before that check. */
-Test(each, a_check_that_skips_finished_pieces_does_not_serve_a_later_worker)
+/* Makes a list that is long enough for listings. Only the items "0" and "1" are not done. */
+static void use_long_list(void)
 {
-	cr_assert(mkdir("out", 0700) == 0 && close(creat("out/a", 0600)) == 0);
-	paxshm_each *first = open_worker(session), *second = open_worker(session);
+	enum { ITEMS = 40 };
+	static char outputs[ITEMS][16];
+	static const char *names[ITEMS];
 
-	finish(first, "b");
-	cr_assert_eq(unlink("out/a"), 0);
-	finish(second, "c");
+	cr_assert_eq(mkdir("out", 0700), 0);
+	for (unsigned i = 0; i < ITEMS; i++) {
+		snprintf(outputs[i], sizeof(outputs[i]), "out/%u", i);
+		names[i] = outputs[i] + strlen("out/");
+		cr_assert(i < 2 || close(creat(outputs[i], 0600)) == 0);
+	}
+	options.items = names;
+	options.n_items = ITEMS;
+}
+
+Test(each, the_check_notices_that_a_finished_output_has_gone)
+{
+	use_long_list();
+	paxshm_each *each = open_worker(session);
+
+	finish(each, "0");
+	cr_assert_eq(unlink("out/7"), 0);
+	finish(each, "1");
+	finish(each, "7");
+	cr_assert_eq(paxshm_each_next(each, 0, &piece), 0);
+	cr_assert_eq(paxshm_each_close(each), 0);
+}
+
+/* The first worker has seen "7" done, so its check searches no record. The second one arrives before that check. */
+Test(each, a_check_that_trusts_an_earlier_survey_does_not_serve_a_later_worker)
+{
+	use_long_list();
+	paxshm_each *first = open_worker(session), *second = open_worker(session);
+	paxshm_once *failing;
+
+	finish(first, "0");
+	finish(first, "1");
+	cr_assert_eq(unlink("out/7"), 0);
+	cr_assert_eq(paxshm_once_begin(session, "out/7", nullptr, nullptr, &failing), 1);
+	cr_assert_eq(close(creat("out/7", 0600)), 0);
+	cr_assert_eq(paxshm_once_end(failing, 0), 0);
+	cr_assert_eq(paxshm_each_prepare(second), 1);
 	cr_assert_eq(paxshm_each_next(first, 0, &piece), 0);
-	finish(second, "a");
-	cr_assert_eq(paxshm_each_next(second, 0, &piece), 0);
+	take(second, "7");
 	cr_assert_eq(paxshm_each_close(first), 0);
 	cr_assert_eq(paxshm_each_close(second), 0);
 }
