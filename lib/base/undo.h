@@ -59,52 +59,62 @@ static inline void undo_add_area(struct undo *u, void *base, size_t bytes)
 	u->n_areas++;
 }
 
-/* Appends a record of the `n` words from address `from` on; asserts that one area holds them. It computes with
- * integers, because subtracting pointers into different objects is undefined. */
-static inline __attribute__((always_inline)) void undo_append(struct undo *u, uintptr_t from, uint64_t n)
+/* Appends a record of the `n` words from address `from` on. Returns false if `area` does not hold them, or if the log has
+ * no room. It computes with integers, because subtracting pointers into different objects is undefined. */
+static inline __attribute__((always_inline)) bool undo_append(struct undo *u, uint64_t area, uintptr_t from, uint64_t n)
 {
 	struct undo_log *log = u->log;
-	uint64_t used = log->used, area = 0, offset;
+	uint64_t offset = (from - (uintptr_t)u->area[area].base) / 8, used = log->used;
 
-	while ((offset = (from - (uintptr_t)u->area[area].base) / 8) >= u->area[area].words) {
-		area++;
-		ASSERT(area < u->n_areas);
-	}
-	ASSERT(n <= u->area[area].words - offset);
-	ASSERT(n < 1u << 24);
-	ASSERT(used < log->capacity && n < log->capacity - used);
-	memcpy(&log->words[used], &u->area[area].base[offset], n * 8);
+	if (offset + n > u->area[area].words || unlikely(used + n >= log->capacity || n >= 1u << 24))
+		return false;
 	log->words[used + n] = area << 56 | n << 32 | offset;
+	memcpy(&log->words[used], &u->area[area].base[offset], n * 8);
 	__atomic_signal_fence(__ATOMIC_SEQ_CST);
 	__atomic_store_n(&log->used, used + n + 1, __ATOMIC_RELEASE);
 	__atomic_signal_fence(__ATOMIC_SEQ_CST); /* the record must be written before the change */
-	if (unlikely(u->probe != NULL))
+	return true;
+}
+
+/* Saves with all hooks, in any area. It is a function of its own, so that the usual case needs no stack frame. */
+static __attribute__((noinline, cold, unused)) void undo_save_slowly(struct undo *u, const void *at, uint64_t n)
+{
+	if (u->before)
+		u->before(u->before_context, at);
+	if (!u->log)
+		return;
+	for (uint64_t area = 0; !undo_append(u, area, (uintptr_t)at & ~(uintptr_t)7, n); area++)
+		ASSERT(area + 1 < u->n_areas); /* One area holds the words, and the log has room. */
+	if (u->probe)
 		u->probe(u->probe_context);
 }
 
-/* Remembers `len` bytes at `at` (widened to whole words), which lie within one area. A rollback restores the whole
- * words, so never save a word that another process changes, too. */
-static inline void undo_save(struct undo *u, const void *at, size_t len)
+/* Saves `n` words, from the one that holds `at` on. The usual case has no hook, and one of the first two areas. */
+static inline __attribute__((always_inline)) void undo_save_words(struct undo *u, const void *at, uint64_t n)
 {
 	uintptr_t from = (uintptr_t)at & ~(uintptr_t)7;
 
 	if (!u)
 		return;
-	if (unlikely(u->before != NULL))
-		u->before(u->before_context, at);
-	if (u->log)
-		undo_append(u, from, ((uintptr_t)at + len - from + 7) / 8);
+	bool is_plain = u->log && !u->before && !u->probe;
+
+	if (unlikely(!is_plain) || !(undo_append(u, 1, from, n) || undo_append(u, 0, from, n)))
+		undo_save_slowly(u, at, n);
+}
+
+/* Remembers `len` bytes at `at` (widened to whole words), which lie within one area. A rollback restores the whole
+ * words, so never save a word that another process changes, too. It is not inlined, because an agent that has slept
+ * incurs a cache miss for each line of code. */
+static __attribute__((noinline, unused)) void undo_save(struct undo *u, const void *at, size_t len)
+{
+	undo_save_words(u, at, ((uintptr_t)at % 8 + len + 7) / 8);
 }
 
 /* The same for the one word that holds `at`, which is what most changes need. Without a copy of variable length it
- * takes half the instructions. It is not inlined, because an agent that has slept incurs a cache miss for each line of
- * code. */
+ * takes half the instructions. */
 static __attribute__((noinline, unused)) void undo_save_word(struct undo *u, const void *at)
 {
-	if (unlikely(!u || u->before || !u->log))
-		undo_save(u, at, 1);
-	else
-		undo_append(u, (uintptr_t)at & ~(uintptr_t)7, 1);
+	undo_save_words(u, at, 1);
 }
 
 /* A field that is no larger than its alignment does not cross into the next word. */

@@ -57,6 +57,14 @@ static inline struct hashed_key command_key(const struct command *c)
 	return (struct hashed_key){ c->key, c->key_len, c->hash ?: key_hash(c->key, c->key_len) };
 }
 
+/* Returns the row of the lock or name that a command is about, or 0. `t` is the table of that kind. */
+static inline uint32_t command_find_row(const struct tables *t, const struct command *c)
+{
+	if (command_row(c))
+		return lock_table_row_has(t, c->release.row, c->release.delegation) ? c->release.row : 0;
+	return c->key_len ? table_find_hashed(t, command_key(c)) : 0;
+}
+
 /* A leader began in this ballot: HOST_DOWN commands of earlier ones have no effect from now on. */
 void apply_leads(struct tables *t, struct undo *u, uint64_t ballot);
 

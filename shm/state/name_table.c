@@ -145,7 +145,7 @@ enum lock_outcome name_table_release(struct names *n, struct undo *u, uint16_t h
 		return LOCK_IGNORED;
 	if (names_published(n, i)->delegation == r.delegation && names_published(n, i)->token)
 		r.used = MAX(r.used, (uint32_t)(names_published(n, i)->token - table_value(&n->table, i).base + 1));
-	outcome = lock_table_release(&n->table, u, host, hashed_key(key, len), &r, ret_row);
+	outcome = lock_table_release(&n->table, u, host, i, &r, ret_row);
 	withdraw_ended(n, u, i);
 	return outcome;
 }

@@ -212,6 +212,9 @@ static inline struct hashed_key hashed_key(const void *key, uint32_t len)
 /* These begin to load what a lookup of this hash will read: the bucket, and once that has arrived, the likely row. */
 void table_prefetch_bucket(const struct tables *t, uint64_t hash);
 void table_prefetch_row(const struct tables *t, uint64_t hash);
+/* The same for table_remove(): the row, and once that has arrived, its bucket and first cell. Any `row` is safe. */
+void table_prefetch_row_at(const struct tables *t, uint32_t row);
+void table_prefetch_removal(const struct tables *t, uint32_t row);
 
 /* The row of a key, or 0. */
 uint32_t table_find(const struct tables *t, const void *key, uint32_t len);
@@ -222,8 +225,8 @@ uint32_t table_find_hashed(const struct tables *t, struct hashed_key key);
 uint32_t table_insert(struct tables *t, struct undo *u, struct hashed_key key);
 
 /* Takes the row out of its slot and frees it and its cells. It must have no queue and no value, and
- * must not be in the died list any more. `hash` is its key_hash(), or 0 if the caller does not have that. */
-void table_remove(struct tables *t, struct undo *u, uint32_t row, uint64_t hash);
+ * must not be in the died list any more. */
+void table_remove(struct tables *t, struct undo *u, uint32_t row);
 
 /* The value now shown (writer's view). */
 static inline struct lock_value table_value(const struct tables *t, uint32_t i)
@@ -239,6 +242,7 @@ static inline struct lock_value table_value(const struct tables *t, uint32_t i)
 void table_set(struct tables *t, struct undo *u, uint32_t row, const struct lock_value *value);
 /* Records in the row's slot which gate of this host serves the lock, whichever host holds it. 0 means none. */
 void table_set_gate(struct tables *t, struct undo *u, uint32_t row, uint32_t gate);
+uint32_t table_gate(struct tables *t, uint32_t row); /* what was recorded there (writer's view) */
 /*
  * For a name, the slot's gate field holds the claim of its holder instead. It may be stale, so readers check the claim.
  */
@@ -282,6 +286,9 @@ void table_show_claim(struct tables *t, uint32_t i, uint32_t gen, uint32_t slot,
  * first. Returns true if there was anything to roll back. It may itself be interrupted and called again.
  */
 bool table_recover(struct tables *t, struct undo *u);
+
+/* Stores the hash in each row in use. Tables that an agent of 0.15.0 or earlier has left lack it. Not undone. */
+void table_rehash_rows(struct tables *t);
 
 /* Rebuild the buckets from the rows of an installed snapshot: each bucket (0 ..), then each row (1 ..), then the end.
  * Not undone. tables->ready = 0 keeps readers away, and a reader that slept through all of it starts over. */

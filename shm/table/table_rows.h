@@ -13,7 +13,6 @@
 #define KEY_WORDS (KEY_INLINE_WORDS + KEY_CELLS * KEY_CELL_WORDS)
 
 _Static_assert(KEY_WORDS * 8 >= KEY_MAX, "the longest key has room");
-_Static_assert(KEY_INLINE == KEY_CELL, "row_hash() takes the row for the first cell");
 
 /* ---- a key as words: padded with zeros, so that equal keys are equal words ---- */
 
@@ -135,25 +134,6 @@ static inline void row_copy_key(const struct tables *t, const struct table_row *
 	for (uint32_t i = 0; i < (len + 7) / 8; i++)
 		words[i] = row_key_word(t, row, i);
 	memcpy(ret_key, words, len);
-}
-
-/* Computes key_hash() of a row in use. Rows do not store it, because it is rarely needed. */
-static inline uint64_t row_hash(const struct tables *t, const struct table_row *row)
-{
-	const uint64_t *word = row->key;
-	uint32_t left = row->key_len;
-
-	if (left <= KEY_SHORT)
-		return key_short_hash(word[0], word[1], left);
-	uint64_t h = hash_begin(0, left);
-
-	for (uint32_t c = 0;; word = tables_cell(t, row->cell[c++])) {
-		for (const uint64_t *end = word + MIN(left, KEY_CELL) / 8; word < end; word++)
-			h = hash_mix(h ^ *word);
-		if (left <= KEY_CELL)
-			return left % 8 ? hash_tail(h, *word, left % 8) : h;
-		left -= KEY_CELL;
-	}
 }
 
 #endif

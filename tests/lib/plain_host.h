@@ -159,7 +159,8 @@ static inline void plain_give_back(struct plain_host *h)
 	struct lock_release release = { .delegation = plain_terms(h)->delegation };
 
 	plain_terms(h)->delegation = 0;
-	cr_assert_eq(lock_table_release(h->tables, NULL, 1, hashed_key("k", 1), &release, &h->row), LOCK_PASSED);
+	cr_assert_eq(lock_table_release(h->tables, NULL, 1, table_find(h->tables, "k", 1), &release, &h->row),
+		     LOCK_PASSED);
 	plain_ask(h, 1);
 }
 

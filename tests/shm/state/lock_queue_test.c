@@ -66,7 +66,7 @@ static enum lock_outcome release_how(uint16_t host, struct state_key key, uint32
 	const struct lock_release r = { .delegation = hold(host, key).delegation, .used = used, .died = died };
 	uint32_t row;
 	enum lock_outcome outcome =
-		lock_table_release(s.tables, &s.undo, host, hashed_key(key.bytes, key.len), &r, &row);
+		lock_table_release(s.tables, &s.undo, host, table_find(s.tables, key.bytes, key.len), &r, &row);
 
 	cr_assert_eq(row, row_of(key));
 	state_commit(&s);
@@ -218,9 +218,12 @@ Test(lock_queue, a_release_names_the_share_it_ends)
 
 	acquire(1, A, PR);
 	acquire(2, A, PR);
-	cr_assert_eq(lock_table_release(s.tables, &s.undo, 1, hashed_key(A.bytes, A.len), &second, &row), LOCK_IGNORED);
-	cr_assert_eq(lock_table_release(s.tables, &s.undo, 3, hashed_key(A.bytes, A.len), &second, &row), LOCK_IGNORED);
-	cr_assert_eq(lock_table_release(s.tables, &s.undo, 1, hashed_key(A.bytes, A.len), &none, &row), LOCK_IGNORED);
+	cr_assert_eq(lock_table_release(s.tables, &s.undo, 1, table_find(s.tables, A.bytes, A.len), &second, &row),
+		     LOCK_IGNORED);
+	cr_assert_eq(lock_table_release(s.tables, &s.undo, 3, table_find(s.tables, A.bytes, A.len), &second, &row),
+		     LOCK_IGNORED);
+	cr_assert_eq(lock_table_release(s.tables, &s.undo, 1, table_find(s.tables, A.bytes, A.len), &none, &row),
+		     LOCK_IGNORED);
 	cr_assert_eq(state_value(&s, A).holders, 2);
 }
 

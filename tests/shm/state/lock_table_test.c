@@ -47,7 +47,7 @@ static enum lock_outcome give_back(uint16_t host, struct state_key key, uint64_t
 {
 	const struct lock_release r = { .delegation = delegation, .used = used, .died = died };
 	uint32_t row = UINT32_MAX;
-	enum lock_outcome outcome = lock_table_release(s.tables, &s.undo, host, hashed_key(key.bytes, key.len), &r, &row);
+	enum lock_outcome outcome = lock_table_release(s.tables, &s.undo, host, table_find(s.tables, key.bytes, key.len), &r, &row);
 
 	cr_assert_eq(row, table_find(s.tables, key.bytes, key.len));
 	state_commit(&s);
@@ -435,7 +435,7 @@ static struct lock_value passed_on(bool ended)
 	r.delegation = state_value(&s, A).delegation;
 	if (ended)
 		life[2] = state_up(&s, 2);
-	cr_assert_eq(lock_table_release(s.tables, &s.undo, 1, hashed_key(A.bytes, A.len), &r, &row), LOCK_PASSED);
+	cr_assert_eq(lock_table_release(s.tables, &s.undo, 1, table_find(s.tables, A.bytes, A.len), &r, &row), LOCK_PASSED);
 	state_commit(&s);
 	return state_value(&s, A);
 }

@@ -38,7 +38,7 @@ static void write_value(uint32_t *row, uint32_t index, uint32_t n)
 	};
 
 	if (*row && *row != table_find(table, key, len)) {
-		table_remove(table, NULL, *row, 0);
+		table_remove(table, NULL, *row);
 		*row = 0;
 	}
 	if (!*row)
