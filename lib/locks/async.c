@@ -67,13 +67,19 @@ static bool send_first(struct paxshm_session *s)
 	return true;
 }
 
-static void send_posted(struct paxshm_session *s)
+/* Returns whether anything was sent. The caller wakes the agent. */
+static bool push_posted(struct paxshm_session *s)
 {
 	uint32_t before = s->async.outbox.count;
 
 	while (s->async.outbox.count && send_first(s))
 		;
-	if (s->async.outbox.count != before)
+	return s->async.outbox.count != before;
+}
+
+static void send_posted(struct paxshm_session *s)
+{
+	if (push_posted(s) || atom_load_relaxed(&s->async.owes_wake))
 		session_wake_agent_once(s);
 }
 
@@ -85,6 +91,19 @@ static void flush(struct paxshm_session *s)
 		call_take_answers(s); /* the agent may have emptied the ring before it could see the bit */
 		send_posted(s);
 	}
+}
+
+/* Sends a new acquire. While earlier ones are in flight, the program is probably about to begin more. Waking the agent
+ * for each would split the burst into many frames. So it waits for the agent's next turn, for a full ring, or until the
+ * program asks for an event: at most one round trip of the cluster. */
+static void flush_new(struct paxshm_session *s)
+{
+	bool is_burst = s->async.count > 1;
+
+	if (is_burst && push_posted(s))
+		session_wake_agent_if_idle(s);
+	if (!is_burst || s->async.outbox.count || s->calls.owed)
+		flush(s);
 }
 
 /* ---- beginning and withdrawing ---- */
@@ -124,7 +143,7 @@ int async_begin(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, 
 			ring_watch(s->rings, RING_WATCH_ANSWERS);
 		all->armed = true;
 		post(s, (unsigned)slot);
-		flush(s);
+		flush_new(s);
 		wake_by(s, MIN(a->due_ns, all->active_ns + PROBE_NS));
 	}
 	bool waited = s->turn_waiters;

@@ -36,6 +36,7 @@ struct async_acquire {
 
 struct async_acquires {     /* under the session's mutex */
 	uint32_t count;     /* atomic: acquires whose event is not yet taken */
+	uint32_t owes_wake; /* atomic: session_wake_agent_if_idle() has announced requests, but let the agent sleep */
 	bool armed;         /* the agent will send SOCKET_LOOK for the next answer, or the socket holds one */
 	uint64_t timer_ns;  /* the descriptor becomes readable no later than this; 0 if unknown */
 	uint64_t active_ns; /* when the last acquire began; 0: none ever did */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests of asynchronous acquires: each -EINPROGRESS leads to one event on the descriptor, and no grant is leaked. */
 #define _GNU_SOURCE
+#include <sys/ioctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -47,6 +48,46 @@ Test(async, a_grant_is_an_event_and_a_warm_lock_needs_none)
 	cr_expect_eq(acquire_async(handle_of(session, "k"), HOW(0)), 0);
 	cr_expect_eq(TESTBED_SAW(acquires), 1);
 	expect_no_event(session);
+}
+
+/* Returns how often the library has rung the doorbell since the testbed was locked. */
+static int doorbells(void)
+{
+	int bytes = -1;
+
+	cr_assert_eq(ioctl(testbed.sessions[session->slot].socket, FIONREAD, &bytes), 0);
+	return bytes;
+}
+
+/* Begins an acquire after the agent has taken all earlier announcements, and returns whether that has woken it. */
+static bool begin_wakes(const char *key)
+{
+	int before = doorbells();
+
+	atom_store_seq_cst(&testbed.arena->pending[0], 0);
+	begin(session, key);
+	return doorbells() > before;
+}
+
+Test(async, a_burst_waits_for_an_agent_that_the_cluster_will_wake)
+{
+	uint32_t *in_flight = &tables_names(testbed.tables)->commands_in_flight;
+
+	cr_assert_geq(paxshm_fd(session), 0);
+	testbed_lock();
+	atom_store_seq_cst(in_flight, 1);
+	cr_expect(begin_wakes("first"));
+	cr_expect_not(begin_wakes("second"));
+	cr_expect(arena_is_announced(testbed.arena, session->slot));
+	int before = doorbells();
+
+	expect_no_event(session);
+	cr_expect_gt(doorbells(), before, "the program asks for an event");
+	atom_store_seq_cst(in_flight, 0);
+	cr_expect(begin_wakes("third"), "nothing else would wake the agent");
+	testbed_unlock();
+	for (unsigned n = 0; n < 3; n++)
+		cr_expect_eq(next_outcome(session).kind, PAXSHM_EVENT_GRANTED);
 }
 
 Test(async, the_agent_wakes_the_program_without_the_timer)

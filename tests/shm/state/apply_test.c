@@ -3,6 +3,7 @@
 #include <criterion/criterion.h>
 #include <setjmp.h>
 
+#include "shm/state/level.h"
 #include "shm/table/table_slots.h"
 #include "tests/shm/state/command_name.h"
 #include "tests/shm/state/state.h"
@@ -58,6 +59,54 @@ static struct effects sweep(uint16_t host)
 static bool swept(uint16_t host) { return tables_host(s.tables, host)->sweep == HOST_SWEPT; }
 
 #define A state_key(0)
+
+/* ---- a RELEASE by row ---- */
+
+static struct effects release_row(uint16_t host, uint32_t row, uint64_t delegation)
+{
+	struct command c = state_command(&s, COMMAND_RELEASE, host);
+
+	c.release.row = row;
+	c.release.delegation = delegation;
+	c.release.used = 3;
+	return state_apply(&s, &c);
+}
+
+Test(apply, a_release_by_row_passes_the_lock_on_and_needs_the_level_of_its_release)
+{
+	uint32_t row = acquire(1, A).row;
+	struct lock_value before = state_value(&s, A);
+
+	acquire(2, A);
+	cr_assert_eq(tables_level(s.tables), LEVEL_LOCKS);
+	struct effects e = release_row(1, row, before.delegation);
+
+	cr_assert_eq(e.outcome, LOCK_PASSED);
+	cr_assert(e.n_grants == 1 && e.grants[0] == row);
+	cr_assert_eq(state_value(&s, A).host, 2);
+	cr_assert_eq(state_value(&s, A).base, before.base + 3);
+	cr_assert_eq(tables_level(s.tables), LEVEL_WITNESS);
+}
+
+/* A pool's voter may revoke a delegation while its RELEASE is under way. */
+Test(apply, a_release_by_row_leaves_the_next_lock_in_that_row_alone)
+{
+	struct state_key other = state_key(1);
+	uint32_t row = acquire(1, A).row;
+	uint64_t ended = state_value(&s, A).delegation;
+
+	release(1, A, 0);
+	cr_assert_eq(release_row(1, row, ended).outcome, LOCK_IGNORED, "the row is free");
+	cr_assert_eq(acquire(1, other).row, row);
+	uint64_t current = state_value(&s, other).delegation;
+	struct effects e = release_row(1, row, ended);
+
+	cr_assert(e.outcome == LOCK_IGNORED && e.row == 0);
+	cr_assert_eq(release_row(2, row, current).outcome, LOCK_IGNORED, "another host");
+	cr_assert_eq(release_row(1, UINT32_MAX, current).outcome, LOCK_IGNORED, "no such row");
+	cr_assert_eq(state_value(&s, other).delegation, current);
+	cr_assert_eq(release_row(1, row, current).outcome, LOCK_FREED);
+}
 
 /* ---- command numbers ---- */
 

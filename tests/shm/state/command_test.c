@@ -177,6 +177,34 @@ Test(command, every_kind_is_read_back)
 	}
 }
 
+Test(command, a_release_by_row_has_no_key_and_only_one_encoding)
+{
+	unsigned char bytes[COMMAND_BYTES_MAX];
+	struct command c = { .kind = COMMAND_RELEASE, .host = 2, .incarnation = 3, .number = 4 }, back = { 0 };
+
+	c.release.delegation = 5;
+	c.release.used = LOCK_RANGE;
+	c.release.row = 7;
+	size_t len = encode(bytes, &c);
+	struct reader r = reader_on(bytes, len);
+
+	cr_assert_eq(len, AT_FIELDS + 16);
+	cr_assert_eq(bytes[0], 132);
+	cr_assert(command_decode(&r, &back) && reader_done(&r));
+	assert_same(&c, &back);
+	refused(bytes, len - 1, "cut short");
+	bytes[0] = 132 | COMMAND_NAMES;
+	refused(bytes, len, "of a name");
+	bytes[0] = COMMAND_CANCEL | COMMAND_BY_ROW;
+	refused(bytes, len, "another kind");
+	encode(bytes, &c);
+	bytes[AT_FIELDS + 8] = 1;
+	refused(bytes, len, "too many tokens");
+	encode(bytes, &c);
+	bytes[AT_FIELDS + 12] = 0;
+	refused(bytes, len, "the row 0");
+}
+
 Test(command, expiry_of_locks_and_of_names_is_read_back_and_is_the_leaders)
 {
 	for (unsigned i = 0; i < 4; i++) {

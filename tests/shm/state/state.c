@@ -124,6 +124,11 @@ static void random_release(const struct state *s, uint64_t *random, struct state
 		c->release.next = head ? tables_wait(s->tables, head)->host : 0;
 		c->release.next_incarnation = head ? MAX(tables_wait(s->tables, head)->incarnation - random_next(random) % 2, 1u) : 0;
 	}
+	/* One kind of plain release names the row instead of the key. */
+	if (v.mode == LOCK_MODE_EX && !c->flags && !c->release.next && c->release.used % 2) {
+		c->release.row = table_find(s->tables, key.bytes, key.len);
+		c->key_len = 0;
+	}
 }
 
 struct command state_random(const struct state *s, uint64_t *random, unsigned hosts, unsigned keys)

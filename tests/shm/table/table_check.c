@@ -53,6 +53,14 @@ static bool key_comes_again(const struct tables *t, uint32_t i)
 	return table_find(t, key, len) != i;
 }
 
+static bool has_its_hash(const struct tables *t, uint32_t i)
+{
+	unsigned char key[KEY_MAX];
+	uint32_t len = table_key(t, i, key);
+
+	return tables_row(t, i)->hash == (uint32_t)key_hash(key, len);
+}
+
 static const char *check_slots(const struct tables *t, struct checksum *rows, struct checksum *cells)
 {
 	for (uint32_t b = 0; b < t->n_buckets; b++) {
@@ -83,6 +91,8 @@ static const char *check_keys(const struct tables *t)
 		in_use++;
 		if (key_comes_again(t, i))
 			return "a key stands in the table twice, or is not found";
+		if (!has_its_hash(t, i))
+			return "a row has a wrong hash";
 	}
 	return in_use == t->agreed.rows_used ? NULL : "the number of rows in use is wrong";
 }

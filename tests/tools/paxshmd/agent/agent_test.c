@@ -2,6 +2,7 @@
 /* Tests the agent's step function under changes of leader, crashes at every change of state, and lost memory. */
 #define HOSTS 4
 #include "tests/tools/paxshmd/agent_rig.h"
+#include "tools/paxshmd/agent/core/agent_state.h"
 
 #include "shm/state/level.h"
 
@@ -228,6 +229,31 @@ Test(agent, hosts_with_other_leases_are_told_apart_and_so_is_their_own_memory)
 		free(fresh.tables);
 		*leases[i] = agreed;
 	}
+}
+
+/* The agents of 0.15.0 and earlier left an old link of the free list where a row now has its hash. */
+Test(agent, frees_the_locks_and_names_that_an_earlier_release_has_left)
+{
+	struct host *h = &hosts[1];
+	struct ring_completion name;
+
+	ready(1, 64);
+	uint32_t slot = open_session(h, 1);
+	struct ring_completion lock = acquire(h, slot, "a key that is not one of the short ones");
+	struct tables *locks = h->memory.tables, *names = &tables_names(locks)->table;
+
+	request(h, slot, make_request(REQUEST_ACQUIRE, 0, "a name", REQUEST_NAME));
+	settle();
+	cr_assert(answered(h, slot, &name) && name.result == 0);
+	agent_free(h->agent);
+	tables_row(locks, 1)->next = tables_row(names, 1)->next = 0;
+	((struct agent_state_header *)h->memory.private)->rows_have_hashes = 0;
+	start_agent(h);
+	cr_assert_null(table_check(locks));
+	cr_assert_null(table_check(names));
+	pass(1500);
+	release(h, slot, &lock);
+	cr_assert_eq(locks->agreed.rows_used, 0);
 }
 
 /* The keeper then starts the agent with new state. */

@@ -47,6 +47,21 @@ bool capacity_host_locks_short(const struct agent *a)
 	return excess(a->state.header->locks_used, a->state.header->n_requests, 1) != 0;
 }
 
+static bool is_filling(uint32_t used, uint32_t of)
+{
+	return used > of - of / 4;
+}
+
+unsigned capacity_filling(const struct agent *a)
+{
+	const struct tables *t = a->tables;
+	bool rows = is_filling(t->agreed.rows_used, t->n_rows) ||
+		    is_filling(a->state.header->locks_used, a->state.header->n_requests);
+
+	return (rows ? CAPACITY_ROWS : 0) | (is_filling(t->agreed.cells_used, t->n_cells) ? CAPACITY_CELLS : 0) |
+	       (is_filling(t->agreed.waits_used, t->n_waits) ? CAPACITY_WAITS : 0);
+}
+
 unsigned capacity_taken_by(const struct host_lock *l)
 {
 	return CAPACITY_ROWS | (key_cells(l->key_len) ? CAPACITY_CELLS : 0) |
