@@ -59,8 +59,8 @@ static inline void undo_add_area(struct undo *u, void *base, size_t bytes)
 	u->n_areas++;
 }
 
-/* Appends a record of the `n` words from address `from` on. Returns false if `area` does not hold them, or if the log has
- * no room. It computes with integers, because subtracting pointers into different objects is undefined. */
+/* Appends a record of the `n` words from address `from` on. Returns false if `area` does not hold them, or if the log
+ * has no room. It computes with integers, because subtracting pointers into different objects is undefined. */
 static inline __attribute__((always_inline)) bool undo_append(struct undo *u, uint64_t area, uintptr_t from, uint64_t n)
 {
 	struct undo_log *log = u->log;

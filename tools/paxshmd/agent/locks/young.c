@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * young: while a table is filling up, each new key evicts a lock that came shortly before and was used only once.
+ * young: the queue of the newest host locks. While a table is filling up, idle.c evicts each one that leaves the queue
+ * and was used only once.
  *
  * The next new key gets the host lock, row and cell that were just freed. So a stream of keys that are used once stays
  * in the processor's cache, and does not displace older locks. The clock sweep of idle.c would evict each of them long
@@ -26,10 +27,15 @@ static uint32_t fingerprint(uint64_t hash)
 	return (uint32_t)(hash >> 32) | 1; /* An unused sample is 0. */
 }
 
+static struct young_lock *entry_at(struct young *y, uint32_t position)
+{
+	return &y->locks[position % ARRAY_LEN(y->locks)];
+}
+
 void young_new_key(struct agent *a, uint32_t lock)
 {
 	struct young *y = &a->young;
-	const struct host_lock *l = host_lock_of(a, lock);
+	const struct host_lock *l = &a->state.locks[lock];
 
 	if (l->name)
 		return;
@@ -41,46 +47,37 @@ void young_new_key(struct agent *a, uint32_t lock)
 	}
 	if (y->end - y->first == ARRAY_LEN(y->locks))
 		y->first++;
-	y->locks[y->end++ % ARRAY_LEN(y->locks)] = lock;
+	*entry_at(y, y->end++) = (struct young_lock){ lock, fingerprint(l->hash) };
 }
 
-static uint32_t lock_at(const struct young *y, uint32_t position)
-{
-	return y->locks[position % ARRAY_LEN(y->locks)];
-}
-
-/* Begins to load what the next evictions read. The program has written the gate, perhaps on another core. */
+/* Begins to load what an eviction reads. The program has written the gate, perhaps on another core. */
 static void prefetch(const struct agent *a, uint32_t lock)
 {
 	__builtin_prefetch(&a->state.locks[lock]);
 	__builtin_prefetch((const char *)&a->state.locks[lock] + HOST_LOCK_HEAD - 1);
 	__builtin_prefetch(&a->gates.gates[lock]);
-	__builtin_prefetch(gate_terms_of(a, lock));
+	__builtin_prefetch(tables_terms(a->tables, lock));
 	table_prefetch_row_at(a->tables, a->granted_rows[lock]);
 }
 
-/* The host lock may have got another key since it entered the queue. That key is younger still. */
-static bool is_dispensable(const struct agent *a, uint32_t lock)
-{
-	const struct host_lock *l = &a->state.locks[lock];
-
-	return host_lock_is_idle(a, lock) && !a->is_awaited[lock] && !reuse_used_again(a, l) &&
-	       capacity_filling(a) & capacity_taken_by(l);
-}
-
-void young_evict(struct agent *a)
+uint32_t young_take(struct agent *a, bool is_needed)
 {
 	struct young *y = &a->young;
 
-	if (y->end - y->first > YOUNG_LOCKS && (y->pause_keys || !a->config.keep_ns || !capacity_filling(a)))
-		y->first = y->end - YOUNG_LOCKS;
-	for (; y->end - y->first > YOUNG_LOCKS && commands_room(a); y->first++) {
-		uint32_t lock = lock_at(y, y->first);
-		uint64_t hash = a->state.locks[lock].hash;
+	while (y->end - y->first > YOUNG_LOCKS) {
+		const struct young_lock *oldest = entry_at(y, y->first++);
 
-		prefetch(a, lock_at(y, y->first + 2));
-		if (is_dispensable(a, lock) && idle_release_now(a, lock) && ++y->evictions % SAMPLE_EVERY == 0)
-			*sample_of(y, hash) = fingerprint(hash);
-		agent_commit(a);
+		if (!is_needed || y->pause_keys)
+			continue;
+		prefetch(a, entry_at(y, y->first + 1)->lock);
+		if (fingerprint(a->state.locks[oldest->lock].hash) == oldest->fingerprint) /* It has the same key. */
+			return oldest->lock;
 	}
+	return 0;
+}
+
+void young_evicted(struct agent *a, uint64_t hash)
+{
+	if (++a->young.evictions % SAMPLE_EVERY == 0)
+		*sample_of(&a->young, hash) = fingerprint(hash);
 }

@@ -501,7 +501,7 @@ Test(exclusive, a_damaged_queue_is_cut_before_a_request_gets_the_lock)
 /* A restarted agent checks all gates in one step. If that killed it, every following agent would die too. */
 Test(exclusive, who_writes_over_every_gate_of_a_large_host_does_not_end_its_agent)
 {
-	n_claims = 150000;
+	n_claims = 200000; /* so many that no idle lock is evicted */
 	keeping(1, 200000);
 	struct host *h = &hosts[1];
 	uint32_t s = open_session(h, 1), done = 0;
