@@ -91,3 +91,24 @@ Test(reuse, only_in_a_loop_does_a_release_wait_for_the_next_acquire)
 	pass(5);
 	cr_expect_eq(tables(1)->agreed.rows_used, 0);
 }
+
+/* Among so many keys, many share a set of the agent's table. */
+Test(reuse, a_job_keeps_none_of_many_locks_that_it_uses_once)
+{
+	struct host *h = &hosts[2];
+
+	n_voters = 1;
+	keep_ns = 600 * NS_PER_S;
+	prepare_host = keep_journal_of_jobs;
+	ready(HOSTS, 64);
+	uint32_t slot = open_session(h, 1);
+
+	for (unsigned i = 0; i < 300; i++) {
+		char key[16];
+
+		snprintf(key, sizeof(key), "key %u", i);
+		acquire_and_release(h, slot, key);
+	}
+	pass(5);
+	cr_expect_eq(tables(1)->agreed.rows_used, 0);
+}
