@@ -2,6 +2,7 @@
 /* tls: see tls.h. This file has the context and the records; tls_handshake.c has the handshake. */
 #include <errno.h>
 #include <openssl/err.h>
+#include <pthread.h>
 
 #include "lib/base/base.h"
 #include "net/tls/internal.h"
@@ -41,7 +42,7 @@ static long bytes_ctrl(BIO *bio, int command, long n, void *pointer)
 
 static BIO *new_bytes(struct tls_connection *s)
 {
-	BIO *bio = BIO_new(s->tls_context->bytes);
+	BIO *bio = BIO_new(s->tls_context->openssl.bytes);
 
 	if (bio) {
 		BIO_set_data(bio, s);
@@ -53,25 +54,51 @@ static BIO *new_bytes(struct tls_connection *s)
 /* ---- the context ---- */
 
 /* Returns 0 or -errno, as tls_policy_apply() does. */
+static int set_up_openssl(struct tls_openssl *o)
+{
+	o->bytes = BIO_meth_new(BIO_TYPE_SOURCE_SINK, "paxshm");
+	if (!o->bytes || !BIO_meth_set_write(o->bytes, bytes_write) || !BIO_meth_set_read(o->bytes, bytes_read) ||
+	    !BIO_meth_set_ctrl(o->bytes, bytes_ctrl))
+		return -ENOSYS;
+	o->ssl = SSL_CTX_new(TLS_method());
+	if (!o->ssl || !SSL_CTX_set_num_tickets(o->ssl, 0))
+		return -ENOSYS;
+	SSL_CTX_set_session_cache_mode(o->ssl, SSL_SESS_CACHE_OFF);
+	/* This saves 33 KiB per connection until the peer has proved its key. */
+	SSL_CTX_set_mode(o->ssl, SSL_MODE_RELEASE_BUFFERS);
+	int rc = tls_policy_apply(o->ssl, &o->policy);
+
+	tls_handshake_set_up(o->ssl);
+	return rc;
+}
+
+/* OpenSSL takes milliseconds to set up, so a process does that once, and its forked children inherit the result. They
+ * share no random numbers, because OpenSSL reseeds its generators after a fork. */
+static int share_openssl(struct tls_openssl *ret)
+{
+	static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
+	static struct tls_openssl shared; /* is never freed */
+
+	pthread_mutex_lock(&mutex);
+	int rc = shared.ssl ? 0 : set_up_openssl(&shared);
+
+	if (rc) {
+		SSL_CTX_free(shared.ssl);
+		BIO_meth_free(shared.bytes);
+		shared = (struct tls_openssl){ 0 };
+	}
+	*ret = shared;
+	pthread_mutex_unlock(&mutex);
+	return rc;
+}
+
 static int set_up(struct tls_context *context)
 {
-	int rc;
+	int rc = share_openssl(&context->openssl);
 
-	context->bytes = BIO_meth_new(BIO_TYPE_SOURCE_SINK, "paxshm");
-	if (!context->bytes || !BIO_meth_set_write(context->bytes, bytes_write) ||
-	    !BIO_meth_set_read(context->bytes, bytes_read) || !BIO_meth_set_ctrl(context->bytes, bytes_ctrl))
-		return -ENOSYS;
-	context->ssl = SSL_CTX_new(TLS_method());
-	if (!context->ssl || !SSL_CTX_set_num_tickets(context->ssl, 0))
-		return -ENOSYS;
-	for (uint32_t i = 0; i < context->keys.n; i++)
+	for (uint32_t i = 0; !rc && i < context->keys.n; i++)
 		if (tls_key_number(context->keys.key[i], &context->key_numbers[i]))
-			return -ENOSYS;
-	SSL_CTX_set_session_cache_mode(context->ssl, SSL_SESS_CACHE_OFF);
-	/* This saves 33 KiB per connection until the peer has proved its key. */
-	SSL_CTX_set_mode(context->ssl, SSL_MODE_RELEASE_BUFFERS);
-	rc = tls_policy_apply(context->ssl, &context->policy);
-	tls_handshake_set_up(context->ssl);
+			rc = -ENOSYS;
 	return rc;
 }
 
@@ -108,8 +135,6 @@ void tls_context_close(struct tls_context *context)
 {
 	if (!context)
 		return;
-	SSL_CTX_free(context->ssl);
-	BIO_meth_free(context->bytes);
 	OPENSSL_cleanse(context, sizeof(*context));
 	free(context);
 }
@@ -124,7 +149,7 @@ static struct tls_connection *new_connection(struct tls_context *context)
 	if (!s)
 		return NULL;
 	s->tls_context = context;
-	s->ssl = SSL_new(context->ssl);
+	s->ssl = SSL_new(context->openssl.ssl);
 	bytes = new_bytes(s);
 	if (!s->ssl || !bytes) {
 		ERR_clear_error();
@@ -144,7 +169,7 @@ struct tls_connection *tls_dial(struct tls_context *context, uint16_t host, enum
 	if (!s)
 		return NULL;
 	s->dials = true;
-	if (!context->policy.first[hash])
+	if (!context->openssl.policy.first[hash])
 		hash = hash == TLS_SHA256 ? TLS_SHA384 : TLS_SHA256;
 	s->identity = (struct tls_identity){ context->cluster_id, context->self, host, context->key_numbers[0], hash };
 	tls_identity_put(&s->identity, s->identity_bytes);

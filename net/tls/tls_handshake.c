@@ -53,7 +53,7 @@ static int no_common_algorithm(struct tls_connection *s)
 	return refuse(s, 0,
 		      "the hosts have no cipher or key exchange in common: the crypto policy here permits %s; compare "
 		      "the policies (openssl.cnf)",
-		      s->tls_context->policy.suites);
+		      s->tls_context->openssl.policy.suites);
 }
 
 static int refused_by_other(struct tls_connection *s, int alert)
@@ -67,7 +67,7 @@ static int refused_by_other(struct tls_connection *s, int alert)
 	case SSL_AD_HANDSHAKE_FAILURE: return no_common_algorithm(s);
 	case WRONG_HASH:
 		no_common_algorithm(s);
-		return s->dials && s->identity.hash == TLS_SHA256 && s->tls_context->policy.first[TLS_SHA384] ? -EAGAIN
+		return s->dials && s->identity.hash == TLS_SHA256 && s->tls_context->openssl.policy.first[TLS_SHA384] ? -EAGAIN
 													      : -EPROTO;
 	default: return refuse(s, 0, "the peer refused the handshake (TLS alert %d): see the peer's log", alert);
 	}
@@ -138,7 +138,7 @@ static SSL_SESSION *new_session(const struct tls_connection *s, const uint8_t ke
 		return NULL;
 	if (tls_identity_key(&s->identity, key, derived) ||
 	    !SSL_SESSION_set1_master_key(session, derived, sizeof(derived)) ||
-	    !SSL_SESSION_set_cipher(session, s->tls_context->policy.first[s->identity.hash]) ||
+	    !SSL_SESSION_set_cipher(session, s->tls_context->openssl.policy.first[s->identity.hash]) ||
 	    !SSL_SESSION_set_protocol_version(session, TLS1_3_VERSION)) {
 		SSL_SESSION_free(session);
 		session = NULL;
@@ -172,7 +172,7 @@ static bool hash_fits(const struct tls_connection *s)
 {
 	const SSL_CIPHER *agreed = SSL_get_pending_cipher(s->ssl);
 
-	return s->tls_context->policy.first[s->identity.hash] &&
+	return s->tls_context->openssl.policy.first[s->identity.hash] &&
 	       (!agreed || tls_policy_hash(agreed) == s->identity.hash);
 }
 

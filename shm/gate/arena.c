@@ -57,15 +57,6 @@ void arena_write_header(struct arena *a, const struct tables *t)
 	header_format(&a->segment, SEGMENT_ARENA, header_size(t));
 }
 
-void arena_format(struct arena *a, const struct tables *t)
-{
-	struct gate_view v = arena_view(a, t);
-
-	for (uint32_t i = 1; i <= t->n_gates; i++)
-		v.gates[i].word = GATE_WORD_FIRST;
-	arena_write_header(a, t);
-}
-
 const char *arena_verify(const struct arena *a, uint64_t size, const struct tables *t)
 {
 	if (size < arena_size(t->n_gates, t->n_records))

@@ -9,13 +9,9 @@
 #include "shm/gate/gate.h"
 #include "shm/table/table.h"
 
-/*
- * These compute the size of an arena, format zeroed memory as one, and verify one against its tables. After formatting,
- * the agent owns every gate.
- */
+/* These compute the size of an arena, make zeroed memory one, and verify one against its tables. */
 uint64_t arena_size(uint32_t n_gates, uint32_t n_records);
-void arena_format(struct arena *a, const struct tables *t);
-/* The part of arena_format() that arena_verify() checks. It may be repeated while the arena is in use. */
+/* It may be repeated while the arena is in use. The gates stay zero until they get a key: see gate_is_unused(). */
 void arena_write_header(struct arena *a, const struct tables *t);
 const char *arena_verify(const struct arena *a, uint64_t size, const struct tables *t);
 /* Returns pointers to the gates and records of a verified arena, and to their data in the tables. */

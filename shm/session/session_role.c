@@ -66,7 +66,7 @@ void session_roles_find_holders(struct arena *arena, const struct tables *t, str
 		    !is_unread(rings ? rings[slot] : NULL, 0, i))
 			(is_name ? names : locks)[slot]++;
 	}
-	for (uint32_t gate = 1; gate <= v.n_gates; gate++) {
+	for (uint32_t gate = 1; gate <= v.n_gates && !gate_is_unused(&v, gate); gate++) {
 		uint64_t word = gate_load_word(&v, gate);
 		uint32_t slot = gate_owner(word);
 

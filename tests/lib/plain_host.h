@@ -51,7 +51,9 @@ static inline struct plain_host *plain_host_new(void)
 	struct arena *a = arena.at;
 
 	tables_format(t, &capacity, "plain", 1);
-	arena_format(a, t);
+	arena_write_header(a, t);
+	for (uint32_t gate = 1; gate <= t->n_gates; gate++)
+		arena_view(a, t).gates[gate].word = GATE_WORD_FIRST;
 	t->incarnation = PLAIN_INCARNATION;
 	t->quorum = 1;
 	t->host_lease_ns = 3600 * NS_PER_S;

@@ -24,11 +24,11 @@ static struct arena *arena_new(const struct tables *t)
 {
 	struct arena *a = calloc(1, arena_size(t->n_gates, t->n_records));
 
-	arena_format(a, t);
+	arena_write_header(a, t);
 	return a;
 }
 
-Test(arena, every_gate_begins_in_the_agents_hands_and_every_place_is_free)
+Test(arena, every_gate_begins_unused_and_every_place_is_free)
 {
 	struct tables *t = tables_with_gates();
 	struct arena *a = arena_new(t);
@@ -37,7 +37,7 @@ Test(arena, every_gate_begins_in_the_agents_hands_and_every_place_is_free)
 	cr_assert_eq(v.n_gates, GATES);
 	cr_assert_eq(v.n_records, SESSIONS * GATE_RECORDS_EACH);
 	for (uint32_t i = 1; i <= v.n_gates; i++)
-		cr_assert_eq(v.gates[i].word, GATE_WORD_FIRST);
+		cr_assert(gate_is_unused(&v, i));
 	for (uint32_t i = 1; i <= v.n_records; i++) {
 		cr_assert_eq(gate_record_state(v.records[i].state), GATE_RECORD_FREE);
 		cr_assert_eq(v.slots[i], 0);

@@ -20,6 +20,12 @@ void process_title_init(int argc, char **argv)
 	}
 }
 
+void process_title_set_line(const char *line)
+{
+	if (title_size)
+		snprintf(memset(title, 0, title_size), title_size, "%s", line);
+}
+
 void process_title_set(const char *role)
 {
 	if (title_size)

@@ -8,5 +8,6 @@ void process_title_init(int argc, char **argv);
 
 /* Shows "paxshmd: ROLE", cut to the length of the original command line. The environment stays readable. */
 void process_title_set(const char *role);
+void process_title_set_line(const char *line); /* the same without the prefix */
 
 #endif

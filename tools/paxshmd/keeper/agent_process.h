@@ -18,6 +18,9 @@ struct agent_process {
 /* Runs the keeper's program with one option and perhaps its value. The process waits for this keeper's messages. 0; or
  * -errno: none was started. `stops_with_job`: see struct keeper_options. */
 int agent_process_start(struct agent_process *ret, const char *option, const char *value, bool stops_with_job);
+/* The same for an agent that is only forked, and calls `run`. It need not load the libraries and set OpenSSL up again,
+ * which is most of an agent's start. */
+int agent_process_fork(struct agent_process *ret, int (*run)(void), bool is_voter, bool stops_with_job);
 /* Calls `function` in a child process that has no socket pair, and none of the keeper's descriptors but the standard
  * ones. The child's exit status is 0 if the function returns 0. */
 int agent_process_call(struct agent_process *ret, int (*function)(void *context), void *context);

@@ -36,7 +36,8 @@ void session_fds_init(struct session_fds *sessions)
 void session_fds_release(struct session_fds *sessions)
 {
 	for (unsigned i = 1; i <= SESSIONS_MAX; i++)
-		drop(&sessions[i]);
+		if (sessions[i].used)
+			drop(&sessions[i]);
 }
 
 unsigned session_fds_count(const struct session_fds *sessions)

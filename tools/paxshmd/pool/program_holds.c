@@ -62,7 +62,7 @@ bool program_holds(const struct keeper_child *k, bool has_lease, enum counting w
 	struct paxshm_lock_info lock = PAXSHM_INIT(lock);
 	struct paxshm_name_info name = PAXSHM_INIT(name);
 
-	for (uint32_t gate = 1; gate <= s->view.n_gates; gate++)
+	for (uint32_t gate = 1; gate <= s->view.n_gates && !gate_is_unused(&s->view, gate); gate++)
 		if (session_counts(k, gate_owner(gate_load_word(&s->view, gate)), which))
 			return true;
 	for (uint32_t cursor = 0; paxshm_next_lock(s, &cursor, &lock) == 1;)

@@ -26,7 +26,7 @@ static int create_arena(const struct tables *t)
 
 	if (rc)
 		return rc;
-	arena_format(arena.at, t);
+	arena_write_header(arena.at, t);
 	rc = segment_open_readonly(&arena);
 	segment_release(&arena);
 	return rc;
