@@ -54,6 +54,13 @@ enum reason paxshm_voter_failure(const paxshm_session *s, char ret[VOTER_FAILURE
 /* Returns whether a pool's voter has reported that this host is suspended inside a lock, and so keeps it. */
 bool paxshm_host_is_suspended(const paxshm_session *s, uint32_t host_id);
 
+/* Writes the batch job of a pool's host, or "" if it has none or that is unknown. */
+void paxshm_job_of_host(const paxshm_session *s, uint32_t host_id, char ret[PAXSHM_JOB_BYTES]);
+
+/* Has the agent start its starter if that runs only on demand (lib/names/starter_demand.h), and waits for it. A
+ * `deadline_ns` of 0 means no deadline. */
+void paxshm_await_starter(paxshm_session *s, uint64_t deadline_ns);
+
 /* Returns the reason for which paxshm_open_reason() has the text. */
 enum reason paxshm_open_refusal(void);
 /* Returns why this thread was last refused the lock of a file. paxshm_strerror(-EHOSTDOWN) has the text. */

@@ -12,19 +12,12 @@
 #include <string.h>
 
 #define STARTER_NAME_PREFIX "paxshm.starter/"
-#define STARTER_NAME_BYTES 96 /* with the longest uid and host name, the suffix and the NUL */
-#define STARTER_BATCH_SUFFIX " job"
+#define STARTER_NAME_BYTES 96 /* with the longest uid and host name, and the NUL */
 
 static inline char *starter_name(uint32_t uid, const char *host, char ret[STARTER_NAME_BYTES])
 {
 	snprintf(ret, STARTER_NAME_BYTES, STARTER_NAME_PREFIX "%u/%.63s", (unsigned)uid, host);
 	return ret;
-}
-
-/* In a pool, a starter also has this name, whose address is its batch job. No host's name has a blank. */
-static inline char *starter_batch_name(uint32_t uid, const char *host, char ret[STARTER_NAME_BYTES])
-{
-	return strcat(starter_name(uid, host, ret), STARTER_BATCH_SUFFIX);
 }
 
 /* `key` ends with a NUL. */

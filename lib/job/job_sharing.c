@@ -18,9 +18,9 @@ socklen_t job_sharing_address(const char *name, const char *suffix, struct socka
 	return (socklen_t)(offsetof(struct sockaddr_un, sun_path) + 1 + (size_t)len);
 }
 
-const char *job_sharing_name_when_full(const char *socket, char ret[JOB_SHARING_NAME_BYTES])
+const char *job_sharing_name_of_agent(const char *socket, char ret[JOB_SHARING_NAME_BYTES])
 {
-	snprintf(ret, JOB_SHARING_NAME_BYTES, "paxshm-full-%llx",
+	snprintf(ret, JOB_SHARING_NAME_BYTES, "paxshm-agent-%llx",
 		 (unsigned long long)hash_bytes(0, socket, strlen(socket)));
 	return ret;
 }
@@ -52,4 +52,21 @@ bool job_sharing_is_own(int connection)
 	socklen_t len = sizeof(peer);
 
 	return getsockopt(connection, SOL_SOCKET, SO_PEERCRED, &peer, &len) == 0 && peer.uid == geteuid();
+}
+
+int job_sharing_connect(const char *name, const char *suffix)
+{
+	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0), rc = fd;
+	struct sockaddr_un address;
+	socklen_t len = job_sharing_address(name, suffix, &address);
+
+	if (fd < 0)
+		return -errno;
+	if (connect(fd, (struct sockaddr *)&address, len))
+		rc = -ECONNREFUSED;
+	else if (!job_sharing_is_own(fd))
+		rc = -EADDRINUSE;
+	if (rc < 0)
+		close(fd);
+	return rc;
 }

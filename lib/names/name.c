@@ -11,6 +11,8 @@
 
 #include "lib/process/compat_pidfd.h"
 #include "lib/process/process_stat.h"
+#include "lib/convention/starter_name.h"
+#include "lib/names/starter_demand.h"
 
 int name_address_check(const char *address, size_t *ret_len)
 {
@@ -79,6 +81,8 @@ int paxshm_name_ref(paxshm_session *s, const void *key, size_t len, paxshm_lock_
 		rc = handle_ref(s, key, len, ret_handle);
 	if (rc == 0)
 		(*ret_handle)->is_name = true; /* before any other thread can know the handle */
+	if (rc == 0 && !starter_name_is_of_host(key, len))
+		starter_demand(s);
 	return rc;
 }
 

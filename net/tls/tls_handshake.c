@@ -67,8 +67,9 @@ static int refused_by_other(struct tls_connection *s, int alert)
 	case SSL_AD_HANDSHAKE_FAILURE: return no_common_algorithm(s);
 	case WRONG_HASH:
 		no_common_algorithm(s);
-		return s->dials && s->identity.hash == TLS_SHA256 && s->tls_context->openssl.policy.first[TLS_SHA384] ? -EAGAIN
-													      : -EPROTO;
+		return s->dials && s->identity.hash == TLS_SHA256 && s->tls_context->openssl.policy.first[TLS_SHA384]
+			       ? -EAGAIN
+			       : -EPROTO;
 	default: return refuse(s, 0, "the peer refused the handshake (TLS alert %d): see the peer's log", alert);
 	}
 }

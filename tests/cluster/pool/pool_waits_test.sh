@@ -41,7 +41,6 @@ submit() { as_job "$@" & }
 
 on_login() { task login "$pool" "$@"; }
 shows() { pattern=$1 && shift && on_login paxctl "$@" | grep -q -- "$pattern"; }
-is_published() { until_true "job $2 is published" on "$1" paxctl --job "$2" why "paxshm.starter/0/$1 job"; }
 is_silent() { [ -z "$(messages "$here/$1")" ] || fail "job $1 is not silent: $(cat "$here/$1")"; }
 
 has_messages() { [ "$(messages "$here/$1" | wc -l)" -ge "$2" ]; }
@@ -61,7 +60,6 @@ test_a_killed_holder_that_was_the_voter_is_named() {
 	hold 88 as_job n1 88 paxctl run service -- paxctl lock k --also results -- paxctl lock -j 1 permit -- paxctl lock --file "$here/file" -- \
 		paxctl once "$here/done"
 	has_voter_on voter n1 || fail 'job 88 does not run the voter'
-	is_published n1 88
 	kill_job voter.88
 	submit n2 1 env PAXSHM_QUIET=1 paxctl lock k -- true
 	submit n2 c "$work/joiner" voter exit
@@ -86,8 +84,6 @@ test_a_running_holder_is_named_only_by_paxctl() {
 	submit n2 87 paxctl lock clock -- sleep 600
 	until_true 'job 86 has its lock' shows 'held by.*job 86' why k
 	until_true 'job 87 has its lock' shows 'held by.*job 87' why clock
-	is_published n1 86
-	is_published n2 87
 	kill_job later.87
 	submit n2 c "$work/joiner" later exit
 	submit n2 1 paxctl lock k -- true
@@ -108,7 +104,6 @@ test_a_suspended_holder_is_named_with_the_remedy() {
 	create_pool login suspended
 	hold 83 as_job n1 83 paxctl lock k --also results -- paxctl lock -j 2 permit
 	hold 84 as_job n2 84 paxctl lock -j 2 permit
-	is_published n1 83
 	signal_job suspended.83 STOP && signal_job suspended.83 STOP
 	submit n2 1 paxctl lock k -- true
 	submit n2 2 paxctl lock -j 2 permit -- true
@@ -138,7 +133,6 @@ test_refusals_and_views_name_a_missing_holder() {
 	create_pool login missing --lease 600
 	hold 85 as_job n1 85 paxctl run service -- paxctl lock k -- paxctl lock -s shared -- paxctl lock -j 1 permit -- \
 		paxctl once "$here/done"
-	is_published n1 85
 	kill_job missing.85
 	for key in k shared permit service; do names_holder 0 why $key; done
 	names_holder 0 ls

@@ -64,6 +64,35 @@ static void stops_while_it_waits(bool leader_leaves)
 	cr_assert_eq(leaves->fatals, 0);
 }
 
+static void make_guest(struct host *h)
+{
+	h->config.may_be_killed = h->config.self == 2;
+}
+
+/* A guest of a pool loses its only voter just as it stops. Returns whether it leaves without waiting for another. */
+static bool leaves_without_its_voter(bool holds_lock)
+{
+	n_voters = 1;
+	prepare_host = make_guest;
+	ready(2, 64);
+	leaves = &hosts[2];
+	if (holds_lock)
+		acquire(leaves, open_session(leaves, 1), "k");
+	hosts[1].up = false;
+	unlink_from(leaves, 1);
+	return leave_for(5);
+}
+
+Test(leave, a_guest_that_holds_nothing_does_not_wait_for_a_voter_that_has_left)
+{
+	cr_assert(leaves_without_its_voter(false));
+}
+
+Test(leave, a_guest_that_holds_a_lock_waits_for_its_voter)
+{
+	cr_assert_not(leaves_without_its_voter(true));
+}
+
 Test(leave, a_place_in_a_queue_goes_with_its_host)
 {
 	stops_while_it_waits(false);

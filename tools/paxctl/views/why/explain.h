@@ -21,7 +21,7 @@ char who_state(const struct paxshm_status *status, const struct paxshm_who *who)
 #define STATE_UNSEEN '?' /* this process is in a container, and its /proc has other pids */
 #define STATE_FROZEN 'F' /* its control group is frozen */
 
-/* Fills in a missing job id from the name that the host's starter publishes. In a pool each host is one job, so this
+/* Fills in a missing job id from the host's label. In a pool each host is one job, so this
  * works even if the host does not answer or no process is known. */
 void add_job_of_host(paxshm_session *s, const struct paxshm_who *who, struct paxshm_job *job);
 

@@ -14,6 +14,8 @@ size_t guest_frame_put(unsigned char frame[GUEST_FRAME_MAX], const struct guest_
 	put_u64(&w, m->ticket);
 	put_u8(&w, (uint8_t)name_len);
 	put_bytes(&w, m->name, name_len);
+	if (m->kind == MSG_HOST_NAME)
+		guest_label_put(&w, &m->label);
 	return frame_wrap(frame, GUEST_FRAME_MAX, &w);
 }
 
@@ -38,6 +40,8 @@ bool guest_frame_get(const unsigned char *frame, size_t len, struct guest_frame 
 	ret->ticket = get_u64(&r);
 	name_len = get_u8(&r);
 	name = get_bytes(&r, name_len);
+	if (kind == MSG_HOST_NAME)
+		ret->label = guest_label_get(&r);
 	if (!reader_done(&r) || ret->host > GUEST_NO_ID_FREE || name_len >= NAME_BYTES || !is_printable(name, name_len))
 		return false;
 	memcpy(ret->name, name, name_len);

@@ -10,11 +10,12 @@
 
 #include <stdio.h>
 
+#include "shm/guest_label.h"
 #include "shm/layout.h"
 #include "tools/paxshmd/frames.h"
 
 #define GUEST_NO_FILES 1u /* `ticket` of MSG_ID without an id: the voter lacks descriptors */
-#define GUEST_FRAME_MAX (WIRE_HEADER + 12u + NAME_BYTES)
+#define GUEST_FRAME_MAX (WIRE_HEADER + 12u + NAME_BYTES + GUEST_LABEL_BYTES)
 #define GUEST_NO_ID_FREE HOSTS_MAX /* `host` of MSG_ID */
 #define GUEST_CAN_WAIT 1u          /* `host` of MSG_ID_WANTED: this host needs no spare id (host_ids.h) */
 
@@ -23,6 +24,7 @@ struct guest_frame {
 	uint16_t host;              /* of MSG_HOST_NAME and MSG_ID, where 0 says that this voter does not lead */
 	uint64_t ticket;            /* of MSG_ID_WANTED, random: a repeated query gets the same id */
 	char name[NAME_BYTES];
+	struct guest_label label; /* of MSG_HOST_NAME, whose name is empty if the voter knows only this */
 };
 
 /* Writes the name of a guest whose node's own name is taken. */

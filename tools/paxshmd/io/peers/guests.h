@@ -4,8 +4,8 @@
  * pool.
  *
  * A process that has the key asks the leader for an id and a name (net/link/link_query.h), and starts an agent with
- * them. That agent tells its name to the voters, and the voters tell it to all other hosts. The id is free again when
- * the guest's link and incarnation have ended.
+ * them. That agent tells its name and label to the voters, which tell them to all other hosts. The id is free again
+ * when the guest's link and incarnation have ended.
  *
  * Ids and names are not replicated. Only the replicated host table decides which agent is registered under an id.
  */
@@ -13,6 +13,7 @@
 #define PAXSHM_TOOLS_PAXSHMD_IO_PEERS_GUESTS_H
 
 #include "net/link/link.h"
+#include "shm/guest_label.h"
 #include "tools/paxshmd/io/peers/host_ids.h"
 #include "tools/paxshmd/io/peers/new_names.h"
 
@@ -32,6 +33,9 @@ struct guests {
 
 /* Whether this host id is that of a guest. Guests come and go by the thousand, so their links are not logged. */
 bool guests_has(const struct reactor *r, uint16_t host);
+
+/* Shows the label of a host to the programs of this one. */
+void guests_set_label(struct reactor *r, uint16_t host, struct guest_label label);
 
 link_answer guests_answer; /* answers a query for an id; its context is the reactor */
 

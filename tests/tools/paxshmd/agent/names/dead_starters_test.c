@@ -70,7 +70,7 @@ static void kill_job(void)
 		pass(5);
 }
 
-/* The starter of task `n` registers its two names. */
+/* The starter of task `n` registers two names, as those in the journals of 0.15.0 have. */
 static uint32_t start_starter(unsigned n)
 {
 	char host[32], name[STARTER_NAME_BYTES];
@@ -78,7 +78,7 @@ static uint32_t start_starter(unsigned n)
 	snprintf(host, sizeof(host), "node%u+%u", n / 1000, n % 1000);
 	uint32_t slot = start_program(guest, starter_name(1000, host, name));
 
-	take_name(guest, slot, starter_batch_name(1000, host, name));
+	take_name(guest, slot, strcat(starter_name(1000, host, name), " job"));
 	return slot;
 }
 

@@ -30,6 +30,7 @@ Test(guest_frame, other_kinds_ids_and_names_are_refused)
 		{ .kind = MSG_ID_RETURNED + 1 },
 		{ .kind = MSG_ID, .host = GUEST_NO_ID_FREE + 1 },
 		{ .kind = MSG_HOST_NAME, .host = 1, .name = "two\nlines" },
+		{ .kind = MSG_HOST_NAME, .host = 1, .label.text = "two\nlines" },
 	};
 
 	for (size_t i = 0; i < ARRAY_LEN(wrong); i++)

@@ -70,6 +70,14 @@ Test(guests, only_a_guest_gets_a_name)
 	cr_expect_str_eq(tables_host(reactor.tables, GUEST)->name, "n");
 }
 
+Test(guests, a_label_without_a_name_is_shown_and_leaves_the_name_alone)
+{
+	receive((struct guest_frame){ .kind = MSG_HOST_NAME, .host = GUEST, .name = "n" }, 0);
+	receive((struct guest_frame){ .kind = MSG_HOST_NAME, .host = GUEST, .label.text = "job 88 on n" }, 0);
+	cr_expect_str_eq(tables_host(reactor.tables, GUEST)->name, "n");
+	cr_expect_str_eq(tables_host(&tables_names(reactor.tables)->table, GUEST)->name, "job 88 on n");
+}
+
 Test(guests, a_cluster_without_guests_takes_none_of_their_frames)
 {
 	config.is_open = 0;

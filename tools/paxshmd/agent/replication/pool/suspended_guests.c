@@ -53,6 +53,13 @@ const struct guest_record *suspended_guest_record(const struct agent *a, uint16_
 	return g->incarnation && g->incarnation == host_table_alive(a->tables, host) ? g : NULL;
 }
 
+const struct guest_label *agent_guest_label(const struct agent *a, uint16_t host)
+{
+	const struct guest_record *g = suspended_guest_record(a, host);
+
+	return g ? &g->label : NULL;
+}
+
 bool suspended_guest_restore(struct agent *a, const struct guest_record *record)
 {
 	if (record->host >= HOSTS_MAX || (record->witness.port && !witness_address_valid(&record->witness)))
