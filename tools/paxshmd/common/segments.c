@@ -175,11 +175,13 @@ int segments_create_config(const struct config *c, int *ret, char *why)
 
 	if (rc)
 		return rc;
-	rc = segment_create(&s, "configuration", size);
-	if (rc)
+	rc = segment_create_partly(&s, "configuration", size, align_up(config_gap(c), 4096));
+	if (!rc)
+		rc = segment_take(&s, offsetof(struct config, keys), size);
+	if (rc) {
+		segment_release(&s);
 		return because(why, rc, "no memory for the configuration: %s", advice_strerror(-rc));
-	for (uint64_t at = 0; segment_touch(&s, &at);) /* map the pages in bulk, instead of with one fault each */
-		;
+	}
 	config_write(c, s.at);
 	munmap(s.at, s.size);
 	*ret = s.fd;

@@ -12,9 +12,8 @@
 #include "net/loop/loop.h"
 #include "tools/paxshmd/config/config.h"
 
-void config_defaults(struct config *ret)
+static void set_defaults(struct config *ret)
 {
-	memset(ret, 0, sizeof(*ret));
 	ret->size = sizeof(*ret);
 	ret->engine = LOOP_AUTO;
 	ret->locks = 65536;
@@ -29,9 +28,16 @@ void config_defaults(struct config *ret)
 	ret->space_idle_ms = 300000;
 }
 
+void config_defaults(struct config *ret)
+{
+	memset(ret, 0, sizeof(*ret));
+	set_defaults(ret);
+}
+
 void config_job(struct config *ret)
 {
-	config_defaults(ret);
+	ASSERT(!ret->size);
+	set_defaults(ret);
 	ret->lean = 1;
 	ret->locks = 16384;
 	ret->priority = PRIORITY_NORMAL;

@@ -21,7 +21,7 @@ static uint32_t role_of(const struct reactor *r, uint32_t pid)
 	const struct session_roles *roles = r->roles.at;
 	uint32_t flags = 0;
 
-	for (uint32_t slot = 1; slot <= r->tables->n_sessions; slot++)
+	for (uint32_t slot = 1; slot <= r->sessions_high; slot++)
 		if (r->sessions[slot].used && r->sessions[slot].pid == pid)
 			flags |= session_role_flags(roles, slot);
 	return flags;

@@ -88,7 +88,7 @@ uint64_t shown_process_tick(struct reactor *r)
 	if (now_ns < next_ns)
 		return next_ns;
 	next_ns = NEVER;
-	for (uint32_t slot = 1; slot <= SESSIONS_MAX; slot++) {
+	for (uint32_t slot = 1; slot <= r->sessions_high; slot++) {
 		if (!shown[slot].read_at_ns)
 			continue;
 		if (is_due(&shown[slot], now_ns) && reads++ < READS_A_TURN)

@@ -24,41 +24,51 @@ static void drop(struct session_fds *s)
 	s->used = s->welcomed = false;
 }
 
-void session_fds_init(struct session_fds *sessions)
+void session_fds_init(struct session_table *sessions)
 {
-	for (unsigned i = 0; i <= SESSIONS_MAX; i++) {
-		sessions[i] = (struct session_fds){ .rings = -1, .socket = -1 };
+	sessions->high = 0;
+}
+
+/* Returns NULL if there is no such slot. */
+static struct session_fds *reach(struct session_table *sessions, uint32_t slot)
+{
+	if (!slot || slot > SESSIONS_MAX)
+		return NULL;
+	while (sessions->high < slot) {
+		struct session_fds *s = &sessions->at[++sessions->high];
+
+		*s = (struct session_fds){ .rings = -1, .socket = -1 };
 		for (unsigned p = 0; p < IPC_PIDFDS; p++)
-			sessions[i].pidfd[p] = -1;
+			s->pidfd[p] = -1;
 	}
+	return &sessions->at[slot];
 }
 
-void session_fds_release(struct session_fds *sessions)
+void session_fds_release(struct session_table *sessions)
 {
-	for (unsigned i = 1; i <= SESSIONS_MAX; i++)
-		if (sessions[i].used)
-			drop(&sessions[i]);
+	for (unsigned i = 1; i <= sessions->high; i++)
+		drop(&sessions->at[i]);
 }
 
-unsigned session_fds_count(const struct session_fds *sessions)
+unsigned session_fds_count(const struct session_table *sessions)
 {
 	unsigned n = 0;
 
-	for (unsigned i = 1; i <= SESSIONS_MAX; i++)
-		n += sessions[i].used;
+	for (unsigned i = 1; i <= sessions->high; i++)
+		n += sessions->at[i].used;
 	return n;
 }
 
-unsigned session_fds_descriptors(const struct session_fds *sessions)
+unsigned session_fds_descriptors(const struct session_table *sessions)
 {
 	unsigned n = 0;
 
-	for (unsigned i = 1; i <= SESSIONS_MAX; i++) {
-		if (!sessions[i].used)
+	for (unsigned i = 1; i <= sessions->high; i++) {
+		if (!sessions->at[i].used)
 			continue;
-		n += 1 + (sessions[i].socket >= 0);
+		n += 1 + (sessions->at[i].socket >= 0);
 		for (unsigned p = 0; p < IPC_PIDFDS; p++)
-			n += sessions[i].pidfd[p] >= 0;
+			n += sessions->at[i].pidfd[p] >= 0;
 	}
 	return n;
 }
@@ -94,11 +104,11 @@ static void restore_session(struct session_fds *s, const struct ipc_message *m, 
 		s->socket = *fds;
 }
 
-void session_fds_handle(struct session_fds *sessions, const struct ipc_message *m, int *fds, unsigned n)
+void session_fds_handle(struct session_table *sessions, const struct ipc_message *m, int *fds, unsigned n)
 {
-	struct session_fds *s = m->slot <= SESSIONS_MAX ? &sessions[m->slot] : NULL;
+	struct session_fds *s = reach(sessions, m->slot);
 
-	if (!s || !m->slot) {
+	if (!s) {
 		log_line(LOG_ERR, "event=keeper.nonsense kind=%u slot=%u", m->kind, m->slot);
 	} else if (m->kind == IPC_SESSION_BEGINS && n == 3) {
 		begin_session(s, m, fds);
@@ -143,13 +153,13 @@ static int send_session(const struct session_fds *s, uint32_t slot, int control)
 	return keeper_ipc_send(control, &m, fds, n);
 }
 
-int session_fds_send(const struct session_fds *sessions, int control)
+int session_fds_send(const struct session_table *sessions, int control)
 {
 	int rc = 0, sent = 0;
 
-	for (uint32_t slot = 1; !rc && slot <= SESSIONS_MAX; slot++)
-		if (sessions[slot].used) {
-			rc = send_session(&sessions[slot], slot, control);
+	for (uint32_t slot = 1; !rc && slot <= sessions->high; slot++)
+		if (sessions->at[slot].used) {
+			rc = send_session(&sessions->at[slot], slot, control);
 			sent++;
 		}
 	return rc ? rc : sent;

@@ -10,12 +10,12 @@ void state_fds_init(struct state_fds *s)
 		s->segment[i] = -1;
 	s->nonce = s->heir_of = 0;
 	s->bootstrap = false;
-	session_fds_init(s->sessions);
+	session_fds_init(&s->sessions);
 }
 
 void state_fds_drop(struct state_fds *s)
 {
-	session_fds_release(s->sessions);
+	session_fds_release(&s->sessions);
 	for (unsigned i = 0; i < AGENT_SEGMENTS; i++)
 		fd_close(&s->segment[i]);
 	fd_close(&s->liveness_fd);
@@ -46,7 +46,7 @@ int state_fds_send(const struct state_fds *s, int socket)
 	if (!rc)
 		rc = keeper_ipc_send(socket, &m, listen, s->peer_fd < 0 ? 2 : 3);
 	if (!rc)
-		rc = session_fds_send(s->sessions, socket);
+		rc = session_fds_send(&s->sessions, socket);
 	return rc < 0 ? rc : rc + 3;
 }
 
@@ -79,7 +79,7 @@ void state_fds_take(struct state_fds *s, const struct ipc_message *m, int *fds, 
 		s->heir_of = m->heir_of;
 		s->bootstrap = m->bootstrap;
 		break;
-	default: session_fds_handle(s->sessions, m, fds, n);
+	default: session_fds_handle(&s->sessions, m, fds, n);
 	}
 }
 

@@ -19,7 +19,7 @@ struct state_fds {
 	uint64_t heir_of; /* nonce of the previous state if none of its processes is left, else 0 */
 	uint64_t gone_ns; /* see struct ipc_message; not passed to the next keeper */
 	bool bootstrap;
-	struct session_fds sessions[SESSIONS_MAX + 1]; /* by slot */
+	struct session_table sessions;
 };
 
 void state_fds_init(struct state_fds *s);

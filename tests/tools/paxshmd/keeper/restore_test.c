@@ -78,7 +78,7 @@ Test(restore, the_last_agent_is_ended_and_what_it_had_sent_counts)
 	cr_assert(restore_state(&store, &config, &taken, &spaces, &s));
 	cr_assert_eq(waitpid(agent, &status, WNOHANG), agent);
 	cr_assert_eq(taken.nonce, 42u);
-	cr_assert(taken.sessions[5].used);
+	cr_assert(taken.sessions.at[5].used);
 	cr_assert_eq(s.starts, 1u);
 }
 
