@@ -60,6 +60,7 @@ const struct mount_entry *mount_table_next(struct mount_table *table)
 	while (table->file && getline(&table->line, &table->size, table->file) > 0)
 		if (parse(table->line, &table->entry))
 			return &table->entry;
+	/* NOLINTNEXTLINE(clang-analyzer-unix.Stream): it assumes that getline() overwrites `file`, too */
 	return NULL;
 }
 

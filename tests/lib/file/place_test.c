@@ -43,11 +43,14 @@ Test(place, a_mount_that_has_expired_is_mounted_again)
 	cr_expect_eq(place_find_mount("/projects/lab/table").kind, MOUNT_NFS4);
 }
 
+/* cppcheck takes a call of mount(2) for an initializer of struct mount. */
+static int (*const mount_at)(const char *, const char *, const char *, unsigned long, const void *) = mount;
+
 /* The two tests below use real mounts, on a tmpfs at /mnt that no other process sees. */
 static void mount_privately(void)
 {
-	if (unshare(CLONE_NEWNS) < 0 || mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) < 0 ||
-	    mount("own", "/mnt", "tmpfs", 0, NULL) < 0)
+	if (unshare(CLONE_NEWNS) < 0 || mount_at(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) < 0 ||
+	    mount_at("own", "/mnt", "tmpfs", 0, NULL) < 0)
 		cr_skip_test("this user cannot mount");
 	cr_assert(mkdir("/mnt/in", 0700) == 0 && mkdir("/mnt/out", 0700) == 0);
 }
@@ -70,7 +73,7 @@ Test(place, a_mount_is_noticed_as_soon_as_it_appears_or_goes)
 {
 	mount_privately();
 	cr_expect_eq(place_find_mount("/mnt/in/f").point_len, strlen("/mnt"));
-	cr_assert_eq(mount("new", "/mnt/out", "tmpfs", 0, NULL), 0);
+	cr_assert_eq(mount_at("new", "/mnt/out", "tmpfs", 0, NULL), 0);
 	cr_expect_eq(place_find_mount("/mnt/out/absent/f").point_len, strlen("/mnt/out"));
 	cr_assert_eq(umount("/mnt/out"), 0);
 	cr_expect_eq(place_find_mount("/mnt/out/f").point_len, strlen("/mnt"));
