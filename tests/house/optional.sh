@@ -52,7 +52,7 @@ rm -r "$out/tools/paxctl"
 hide "$work/hidden" confuse.h jansson.h liburing.h systemd/sd-daemon.h infiniband/verbs.h
 # make does not pass -o on. Without it, the make for Python would rewrite objects while the programs are being linked.
 build() {
-	MAKEFLAGS='' make -s -o "$out/flags" MAKE="make -o $out/flags" BUILD="$out" \
+	MAKEFLAGS='' make -s -o "$out/flags" MAKE="make -o $out/flags" BUILD="$out" PGO=no \
 		CFLAGS='-O0 -U_FORTIFY_SOURCE -Werror' CPPFLAGS="-isystem $work/hidden" DESTDIR= "$@"
 }
 

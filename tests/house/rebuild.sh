@@ -3,7 +3,7 @@
 #
 # Tests the Makefile. The upgrade tests build earlier releases below the build directory, whose dependency files name
 # our objects with other headers. make must ignore those files, and still read its own. Also tests how many jobs make
-# runs, and what it builds for the demo.
+# runs, what it builds for the demo, and when it uses a profile.
 set -u
 . tests/common.sh
 make_work
@@ -24,6 +24,16 @@ jobs_with() { env -u MAKEFLAGS -u MAKELEVEL -u JOBS "$1" make -s BUILD="$work/bu
 MAKEFLAGS='' make -n BUILD="$work/build" demo >"$work/commands"
 grep -q ' tests/demo/main\.c' "$work/commands" || fail 'make demo does not compile the demo'
 ! grep -qE ' -c (tools/paxctl|bench)/' "$work/commands" || fail 'make demo compiles programs that it does not run'
+
+# trains ARGUMENT...: whether make would run the training, and compile the agent with its profile.
+trains() {
+	env -u PGO MAKEFLAGS='' make -n BUILD="$work/build" "$@" "$work/build/paxshmd" >"$work/commands"
+	grep -q 'GCOV_PREFIX.*/training$' "$work/commands" && grep -q 'agent/apply\.c .*-fprofile-use' "$work/commands"
+}
+! gcc -x c -flto -c /dev/null -o "$work/lto.o" 2>/dev/null || trains CC=gcc || fail 'gcc builds paxshmd without a profile'
+! trains PGO=no || fail 'PGO=no does not switch the profile off'
+! trains SAN=address || fail 'a build with a sanitizer uses the profile'
+! command -v clang-22 >/dev/null || ! trains CC=clang-22 || fail "clang gets the options of gcc's profile"
 
 MAKEFLAGS='' make -s all-libraries WITHOUT=jansson 2>&1 | grep -q 'lacks.* jansson' || fail 'make check-ci may lack a library'
 exit $bad

@@ -77,7 +77,7 @@ dist: ## package: the tarball, and recipes for RPM, Spack and EasyBuild
 
 # A package is built with the distribution's flags, not with those of this make. It is built with this make's compiler,
 # because the distribution may have no GCC 16.
-PACKAGE_ENV := env -u MAKEFLAGS -u MFLAGS -u MAKELEVEL -u BUILD -u CFLAGS -u WERROR -u SAN -u WITH -u WITHOUT -u PREFIX -u DESTDIR \
+PACKAGE_ENV := env -u MAKEFLAGS -u MFLAGS -u MAKELEVEL -u BUILD -u CFLAGS -u WERROR -u SAN -u PGO -u WITH -u WITHOUT -u PREFIX -u DESTDIR \
 	CC='$(CC)'
 DEB_BUILD   := $(BUILD)/deb
 RPM_BUILD   := $(abspath $(BUILD))/rpm
