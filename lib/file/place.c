@@ -131,17 +131,18 @@ static struct finding look_up(struct mount_list *list, const char *path, size_t 
 	return found;
 }
 
-/* Returns whether the kernel has the path's nearest existing directory in the mount that was found. Before Linux 5.8 it
- * tells only the device. The client of a network file system answers from its cache. */
-static bool is_confirmed(const struct finding *found, const char *path, size_t directory_len)
+/* Returns whether the kernel has the file, or else its nearest existing directory, in the mount that was found. Before
+ * Linux 5.8 it tells only the device. The client of a network file system answers from its cache. */
+static bool is_confirmed(const struct finding *found, const char *path)
 {
-	char directory[PATH_MAX];
+	int flags = AT_STATX_DONT_SYNC | AT_SYMLINK_NOFOLLOW | AT_NO_AUTOMOUNT;
+	char existing[PATH_MAX];
 	struct statx about;
 	uint64_t id;
 
-	snprintf(directory, sizeof(directory), "%.*s", (int)directory_len, path);
-	while (statx(AT_FDCWD, directory, AT_STATX_DONT_SYNC, MOUNT_ID_MASK, &about) < 0) {
-		char *slash = memrchr(directory, '/', strlen(directory) - 1);
+	snprintf(existing, sizeof(existing), "%s", path);
+	while (statx(AT_FDCWD, existing, flags, MOUNT_ID_MASK, &about) < 0) {
+		char *slash = memrchr(existing, '/', strlen(existing) - 1);
 
 		if (errno != ENOENT || !slash)
 			return false;
@@ -161,7 +162,7 @@ static struct finding find(const char *path, size_t directory_len)
 	if (copy) {
 		struct finding found = look_up(copy, path, directory_len);
 
-		if (is_confirmed(&found, path, directory_len))
+		if (is_confirmed(&found, path))
 			return found;
 	}
 	return look_up(mount_list_read(), path, directory_len);

@@ -28,11 +28,22 @@ grep -q ' tests/demo/main\.c' "$work/commands" || fail 'make demo does not compi
 # trains ARGUMENT...: whether make would run the training, and compile the agent with its profile.
 trains() {
 	env -u PGO MAKEFLAGS='' make -n BUILD="$work/build" "$@" "$work/build/paxshmd" >"$work/commands"
-	grep -q 'GCOV_PREFIX.*/training$' "$work/commands" && grep -q 'agent/apply\.c .*-fprofile-use' "$work/commands"
+	grep -q 'GCOV_PREFIX.*/training;' "$work/commands" && grep -q 'echo -fprofile-use .*/done' "$work/commands" &&
+		grep -q 'agent/apply\.c .*@.*/profile/done' "$work/commands"
 }
 ! gcc -x c -flto -c /dev/null -o "$work/lto.o" 2>/dev/null || trains CC=gcc || fail 'gcc builds paxshmd without a profile'
 ! trains PGO=no || fail 'PGO=no does not switch the profile off'
 ! trains SAN=address || fail 'a build with a sanitizer uses the profile'
+! trains LDFLAGS=-fuse-ld=lld || fail "lld gets gcc's link-time objects"
+
+# training_ends_with COMMAND: whether the build goes on after a training that runs this command.
+training_ends_with() {
+	rm -rf "$work/trial" && mkdir "$work/trial" && printf '#!/bin/sh\n%s\n' "$1" >"$work/trial/training"
+	chmod +x "$work/trial/training"
+	MAKEFLAGS='' make -s -o "$work/trial/training" BUILD="$work/trial" "$work/trial/profile/done" 2>/dev/null
+}
+training_ends_with 'exit 132' && [ ! -s "$work/trial/profile/done" ] || fail 'a build for a newer processor fails'
+! training_ends_with 'exit 1' || fail 'a failure of the training is ignored'
 ! command -v clang-22 >/dev/null || ! trains CC=clang-22 || fail "clang gets the options of gcc's profile"
 
 MAKEFLAGS='' make -s all-libraries WITHOUT=jansson 2>&1 | grep -q 'lacks.* jansson' || fail 'make check-ci may lack a library'

@@ -79,6 +79,16 @@ Test(place, a_mount_is_noticed_as_soon_as_it_appears_or_goes)
 	cr_expect_eq(place_find_mount("/mnt/out/f").point_len, strlen("/mnt"));
 }
 
+Test(place, a_file_that_has_just_been_bound_has_the_place_of_its_source)
+{
+	mount_privately();
+	cr_assert(shell("touch /mnt/in/f /mnt/out/f"));
+	uint64_t place = place_of_file("/mnt/in/f");
+
+	cr_assert_eq(mount_at("/mnt/in/f", "/mnt/out/f", NULL, MS_BIND, NULL), 0);
+	cr_expect_eq(place_of_file("/mnt/out/f"), place);
+}
+
 Test(place, file_systems_with_one_source_differ)
 {
 	set_mounts("1 0 0:1 / /a rw - beegfs beegfs_nodev rw,cfgFile=/etc/a.conf\n"

@@ -224,7 +224,7 @@ Test(each, a_wait_can_be_ended_and_repeated)
 	take(busy, "a");
 	cr_assert_eq(paxshm_each_next(idle, paxshm_deadline_ms(30), &piece), -ETIMEDOUT);
 	cr_assert_eq(pthread_create(&thread, nullptr, keep_cancelling, &is_over), 0);
-	cr_assert_eq(paxshm_each_next(idle, 0, &piece), -ECANCELED);
+	cr_assert_eq(paxshm_each_next(idle, paxshm_deadline_ms(60'000), &piece), -ECANCELED);
 	atom_store_relaxed(&is_over, true);
 	pthread_join(thread, nullptr);
 	cr_assert_eq(paxshm_each_close(busy), 0);
