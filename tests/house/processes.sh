@@ -11,6 +11,8 @@ tools/paxshmd/keeper/agent_process.c:execv  a damaged paxshmd must fail, and exe
 tools/paxctl/job/launcher.c:popen           reads one line of any length from a fixed command
 bench/harness/plot.c:popen                  writes a stream to gnuplot
 bench/peers/picture.c:popen                 the same
+bench/cases/task.c:clone                    a job needs its own pid in a variable, and a fork would add to what is measured
+bench/cases/task.c:execve                   the same
 END
 )
 

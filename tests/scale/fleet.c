@@ -332,6 +332,7 @@ static struct agent_config config_of(const struct fleet *f, uint16_t host)
 {
 	static struct config defaults;
 
+	memset(&defaults, 0, sizeof(defaults));
 	(f->is_job ? config_job : config_defaults)(&defaults);
 	return (struct agent_config){
 		.self = host,
