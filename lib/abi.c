@@ -6,8 +6,8 @@
 #include "lib/paxshm.h"
 
 #define RELEASED(name, bytes) \
-	_Static_assert(sizeof(void *) != 8 || sizeof(struct name) == (bytes), "linked programs pass the released " \
-									      "size")
+	static_assert(sizeof(void *) != 8 || sizeof(struct name) == (bytes), "linked programs pass the released " \
+									     "size")
 
 RELEASED(paxshm_who, 120);
 RELEASED(paxshm_options, 64);

@@ -9,7 +9,6 @@
 #define PAXSHM_NET_ADDRESS_H
 
 #include <netinet/in.h>
-#include <stdbool.h>
 
 #define ADDRESSES_MAX 4u
 #define ADDRESS_TEXT 80u

@@ -83,7 +83,7 @@ int wire_put_hello(void *buf, size_t cap, const struct wire_hello *hello)
 {
 	struct writer w = frame_begin(buf, cap, WIRE_HELLO);
 
-	_Static_assert(WIRE_HELLO_SIZE == WIRE_HEADER + 4 + 3 * 8 + 2 * 2 + 1 + 8, "the hello of protocol.md");
+	static_assert(WIRE_HELLO_SIZE == WIRE_HEADER + 4 + 3 * 8 + 2 * 2 + 1 + 8, "the hello of protocol.md");
 	ASSERT(hello->from != 0);
 	put_u32(&w, WIRE_MAGIC);
 	put_u64(&w, hello->cluster_id);

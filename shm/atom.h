@@ -6,7 +6,6 @@
 #ifndef PAXSHM_SHM_ATOM_H
 #define PAXSHM_SHM_ATOM_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define atom_load_relaxed(p) __atomic_load_n((p), __ATOMIC_RELAXED)

@@ -7,7 +7,6 @@
 #ifndef PAXSHM_SHM_SEGMENT_H
 #define PAXSHM_SHM_SEGMENT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

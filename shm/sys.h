@@ -6,7 +6,6 @@
 #ifndef PAXSHM_SHM_SYS_H
 #define PAXSHM_SHM_SYS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>

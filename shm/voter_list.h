@@ -18,7 +18,7 @@ struct voter_list {
 	uint16_t spare;
 	uint32_t spare_word;
 };
-_Static_assert(sizeof(struct voter_list) == 40, "no gaps: it is compared and hashed as bytes");
+static_assert(sizeof(struct voter_list) == 40, "no gaps: it is compared and hashed as bytes");
 
 static inline int voter_list_place(const struct voter_list *l, uint16_t host)
 {

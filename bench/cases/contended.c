@@ -27,15 +27,15 @@ struct contended_with {
 
 struct contended_shared {
 	struct ticket ticket;
-	_Alignas(64) pthread_mutex_t mutex;
+	alignas(64) pthread_mutex_t mutex;
 	/* Only the holder writes the next three fields. */
-	_Alignas(64) uint32_t inside; /* 1 + the holder's index */
+	alignas(64) uint32_t inside; /* 1 + the holder's index */
 	uint64_t work;
 	uint64_t overtaken[CROWD]; /* how often each waiter's current request has been overtaken */
 	/* These fields measure the order of grants. */
-	_Alignas(64) uint64_t drawn;
+	alignas(64) uint64_t drawn;
 	struct {
-		_Alignas(64) uint64_t number; /* the sequence number of the worker's request, or NO_TURN */
+		alignas(64) uint64_t number; /* the sequence number of the worker's request, or NO_TURN */
 	} waits[CROWD];
 };
 

@@ -13,9 +13,9 @@
 #define HANDOVER_MAX 64u /* the agents' default for handover_max */
 
 struct fairness_shared {
-	_Alignas(64) uint64_t turns; /* counts the grants; only the holder writes it */
-	uint32_t inside;             /* 1 + the holder's index */
-	uint32_t here;               /* counts the arrivals at the barrier in assemble() */
+	alignas(64) uint64_t turns; /* counts the grants; only the holder writes it */
+	uint32_t inside;            /* 1 + the holder's index */
+	uint32_t here;              /* counts the arrivals at the barrier in assemble() */
 };
 
 static void fairness_begin(struct worker *w, const void *with)

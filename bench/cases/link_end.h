@@ -8,7 +8,6 @@
 #ifndef PAXSHM_BENCH_CASES_LINK_END_H
 #define PAXSHM_BENCH_CASES_LINK_END_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "net/address.h"

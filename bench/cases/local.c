@@ -10,7 +10,7 @@
 
 #define COUNT_KEY KEY_DIRECTORY "local/count"
 #define TIMED_KEY KEY_DIRECTORY "local/surface-temperature-daily-means.nc"
-_Static_assert(sizeof(TIMED_KEY) - 1 == 100, "bench/README.md states this length");
+static_assert(sizeof(TIMED_KEY) - 1 == 100, "bench/README.md states this length");
 
 #define COUNTED 1000u /* the acquire-release pairs whose system calls are counted */
 

@@ -42,7 +42,7 @@ struct programs {
 
 /* ---- starting ---- */
 
-static _Noreturn void become(const struct programs *p, char *const argv[])
+[[noreturn]] static void become(const struct programs *p, char *const argv[])
 {
 	setsid(); /* Ctrl-C must reach only paxbench */
 	fork_set_stdio(FD_NULL, p->told[1], STDERR_FILENO);

@@ -28,7 +28,7 @@ struct threads_with {
 };
 
 struct loop {
-	_Alignas(64) struct worker w; /* the thread's own samples and errors, which collect() passes on */
+	alignas(64) struct worker w; /* the thread's own samples and errors, which collect() passes on */
 	unsigned next;
 	char path[LOOP_KEYS][PATH_BYTES + 1];
 };

@@ -155,8 +155,8 @@ struct group_plan baseline_unix(enum place place)
 /* ---- futex: a ping-pong through two words in shared memory ---- */
 
 struct futex_shared {
-	_Alignas(LINE) uint32_t ask; /* rises by 2 with each round trip; bit 0 tells worker 1 to stop */
-	_Alignas(LINE) uint32_t answer;
+	alignas(LINE) uint32_t ask; /* rises by 2 with each round trip; bit 0 tells worker 1 to stop */
+	alignas(LINE) uint32_t answer;
 };
 
 static uint32_t wait_changed(uint32_t *word, uint32_t from)
@@ -224,9 +224,9 @@ struct group_plan baseline_rested(struct group_plan plan, const char *name, cons
 /* ---- wake: worker 0 wakes worker 1, which has slept for a while ---- */
 
 struct wake_shared {
-	_Alignas(LINE) uint32_t word; /* rises with each wake-up */
+	alignas(LINE) uint32_t word; /* rises with each wake-up */
 	uint32_t over;
-	_Alignas(LINE) uint64_t woken_at;
+	alignas(LINE) uint64_t woken_at;
 	uint32_t asleep; /* a futex: worker 1 is about to sleep on this value of `word` */
 	uint32_t counts; /* 1: the wake-up found a sleeper, and counts; 2: it found none */
 };
@@ -345,10 +345,10 @@ struct group_plan baseline_mutex(void)
 /* ---- ticket: each waiter sleeps on its own word, and is woken alone ---- */
 
 struct ticket_shared {
-	_Alignas(LINE) uint32_t drawn;
-	_Alignas(LINE) uint64_t released_at;
+	alignas(LINE) uint32_t drawn;
+	alignas(LINE) uint64_t released_at;
 	struct {
-		_Alignas(LINE) uint32_t turn; /* a futex: the ticket whose turn it is */
+		alignas(LINE) uint32_t turn; /* a futex: the ticket whose turn it is */
 	} place[WORKERS_MAX];
 };
 

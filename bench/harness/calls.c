@@ -17,8 +17,8 @@
 /* The traced process stores its phase in shared memory, and the tracer reads it after each stop. */
 enum { BEFORE, COUNTED, AFTER };
 
-static _Noreturn void traced(void *(*prepare)(const void *), void (*work)(void *), const void *with,
-			     volatile int *phase)
+[[noreturn]] static void traced(void *(*prepare)(const void *), void (*work)(void *), const void *with,
+				volatile int *phase)
 {
 	void *prepared = prepare(with);
 	if (!prepared)

@@ -4,8 +4,6 @@
 #ifndef PAXSHM_BENCH_HARNESS_CLIENT_H
 #define PAXSHM_BENCH_HARNESS_CLIENT_H
 
-#include <stdbool.h>
-
 #include "lib/paxshm.h"
 #include "bench/harness/cluster.h"
 #include "bench/harness/key.h"

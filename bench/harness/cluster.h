@@ -9,7 +9,6 @@
 #ifndef PAXSHM_BENCH_HARNESS_CLUSTER_H
 #define PAXSHM_BENCH_HARNESS_CLUSTER_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 #define BENCH_OBSERVERS 250u

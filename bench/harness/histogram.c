@@ -5,7 +5,7 @@
 
 #include "lib/base/base.h"
 
-_Static_assert(sizeof(struct histogram) % 8 == 0, "lies in shared memory");
+static_assert(sizeof(struct histogram) % 8 == 0, "lies in shared memory");
 
 /* Below HISTOGRAM_FINE, a value is its own bucket. Above, the leading bit selects a power of two, and the next
  * HISTOGRAM_FINE_BITS bits select one of its buckets. */

@@ -19,9 +19,9 @@
 
 /* A zeroed lock is free. */
 struct ticket {
-	_Alignas(64) uint32_t drawn;
+	alignas(64) uint32_t drawn;
 	struct {
-		_Alignas(64) uint32_t word; /* a futex: the current ticket << 1; bit 0 is set if a waiter sleeps */
+		alignas(64) uint32_t word; /* a futex: the current ticket << 1; bit 0 is set if a waiter sleeps */
 	} place[TICKET_PLACES];
 };
 

@@ -34,7 +34,7 @@ struct group_shared {
 	size_t extra_at;  /* the offset of the memory that worker_shared() returns */
 	enum place place; /* for worker_resume() */
 	bool pin_workers; /* likewise */
-	_Alignas(64) struct worker workers[];
+	alignas(64) struct worker workers[];
 };
 
 struct worker *group_worker(struct worker_group *c, unsigned i)
@@ -157,7 +157,7 @@ static void resume_schedule(struct worker *w, double rate)
 		w->next_start_ns += now - w->left_ns;
 }
 
-static _Noreturn void work(const struct group_plan *plan, struct worker *w)
+[[noreturn]] static void work(const struct group_plan *plan, struct worker *w)
 {
 	struct group_shared *shared = w->shared;
 	uint32_t turn = 0;
@@ -186,7 +186,7 @@ static _Noreturn void work(const struct group_plan *plan, struct worker *w)
 }
 
 /* Executes paxbench again, with the group's memory as its standard input. */
-static _Noreturn void exec_worker(const struct group_plan *plan, struct worker *w, int memory)
+[[noreturn]] static void exec_worker(const struct group_plan *plan, struct worker *w, int memory)
 {
 	ASSERT(plan->n == 1);
 	memcpy(worker_shared(w), plan->with, plan->shared_bytes);

@@ -13,7 +13,6 @@
 #ifndef PAXSHM_BENCH_HARNESS_WORKER_H
 #define PAXSHM_BENCH_HARNESS_WORKER_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>
@@ -108,7 +107,7 @@ uint64_t group_errors(struct worker_group *c, char why[WORKER_WHY]);
 /* ---- in a worker ---- */
 
 /* Continues a worker that has executed paxbench again, with these callbacks. Their `with` is a copy of the plan's. */
-_Noreturn void worker_resume(struct group_plan callbacks);
+[[noreturn]] void worker_resume(struct group_plan callbacks);
 
 /* Returns false when the worker's time slice (turn) is over. With --rate it first waits until an operation is almost
  * due. It also returns true after the turn's end while operations are overdue, so that a stall's whole cost is

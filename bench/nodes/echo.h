@@ -4,7 +4,6 @@
 #ifndef PAXSHM_BENCH_NODES_ECHO_H
 #define PAXSHM_BENCH_NODES_ECHO_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Listens on a free port, within PAXSHM_JOB_PORTS if that is set. A NULL address stands for all of this node's. */

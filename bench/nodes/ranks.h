@@ -70,7 +70,7 @@ struct ranks {
 bool ranks_meet(struct ranks *r, unsigned n, double idle_seconds);
 void ranks_leave(struct ranks *r); /* also closes the session */
 
-__attribute__((format(printf, 2, 3))) _Noreturn void ranks_fail(struct ranks *r, const char *format, ...);
+[[noreturn]] __attribute__((format(printf, 2, 3))) void ranks_fail(struct ranks *r, const char *format, ...);
 void ranks_check(struct ranks *r, const char *what, int rc); /* fails if rc is negative */
 
 /* Returns the deadline of a step that begins now. An alarm bounds its calls that take no deadline, such as flock(). */

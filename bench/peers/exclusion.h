@@ -6,8 +6,6 @@
 #ifndef PAXSHM_BENCH_PEERS_EXCLUSION_H
 #define PAXSHM_BENCH_PEERS_EXCLUSION_H
 
-#include <stdbool.h>
-
 #include "bench/harness/sync.h"
 
 #define EXCLUSION_BROKEN "two programs held the lock at the same time"
@@ -16,9 +14,9 @@
 #define EXCLUSION_SLEEP_NS (100 * NS_PER_US) /* a holder spins for shorter hold times, and sleeps for longer ones */
 
 struct exclusion {
-	_Alignas(64) uint32_t inside; /* the sum of EXCLUSION_READER and EXCLUSION_WRITER of all holders */
-	uint32_t last;                /* 1 + the index of the program that held the lock last */
-	uint64_t released_ns;         /* when that program began its release, if hand-offs are timed */
+	alignas(64) uint32_t inside; /* the sum of EXCLUSION_READER and EXCLUSION_WRITER of all holders */
+	uint32_t last;               /* 1 + the index of the program that held the lock last */
+	uint64_t released_ns;        /* when that program began its release, if hand-offs are timed */
 };
 
 enum visit { VISIT_AGAIN, VISIT_NEW_HOLDER, VISIT_OVERLAP };

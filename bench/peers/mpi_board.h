@@ -9,7 +9,7 @@
 #define MPI_BOARD "mpi-board"
 
 struct rank_result {
-	_Alignas(64) int32_t pid;
+	alignas(64) int32_t pid;
 	struct worker worker; /* the rank's samples; an error means that two ranks held a lock */
 };
 

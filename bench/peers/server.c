@@ -42,7 +42,7 @@ static const char *parent_directory(void)
 }
 
 /* Runs a shell that removes the servers' directory when `input` closes. It tries twice: dying servers add files. */
-static _Noreturn void become_remover(int input)
+[[noreturn]] static void become_remover(int input)
 {
 	static const char script[] = "read -r end; command -p rm -rf \"$1\" 2>/dev/null || "
 				     "{ command -p sleep 1; command -p rm -rf \"$1\"; }";
@@ -131,7 +131,7 @@ static const char *log_path(const struct server *s)
 	return server_path(name);
 }
 
-static _Noreturn void become_server(const struct server *s, const char *command)
+[[noreturn]] static void become_server(const struct server *s, const char *command)
 {
 	int out = open(log_path(s), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
 

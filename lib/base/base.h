@@ -5,7 +5,6 @@
 #ifndef PAXSHM_LIB_BASE_BASE_H
 #define PAXSHM_LIB_BASE_BASE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -16,13 +15,13 @@
  * memory that another process can write: those are checked and refused. */
 #define ASSERT(fact) ((fact) ? (void)0 : base_assert_failed(#fact, __FILE__, __LINE__))
 
-static inline _Noreturn void base_assert_failed(const char *fact, const char *file, int line)
+[[noreturn]] static inline void base_assert_failed(const char *fact, const char *file, int line)
 {
 	fprintf(stderr, "<2>paxshm: %s:%d: assertion failed: %s\n", file, line, fact);
 	abort();
 }
 
-#define ARRAY_LEN(a) (sizeof(a) / sizeof((a)[0]))
+#define ARRAY_LEN(a) _Countof(a) /* It refuses a pointer. */
 #define MIN(a, b) ((a) < (b) ? (a) : (b))
 #define MAX(a, b) ((a) > (b) ? (a) : (b))
 #define unlikely(condition) __builtin_expect(condition, 0)
@@ -48,7 +47,7 @@ static inline uint64_t hash_mix(uint64_t x)
 	return x ^ (x >> 32);
 }
 
-_Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "hashes go over the wire: hosts of one byte order only");
+static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "hashes go over the wire: hosts of one byte order only");
 
 /* word_at() loads 8 bytes. word_of_tail() loads the last 1 to 7 bytes of a key, padded with zeros. It avoids a memcpy()
  * of variable length, which would cost more than all the rest of hashing a short key. */

@@ -36,9 +36,9 @@
 #define FENCE_MARGIN_MS 250u /* from the fence's pause to the end of the lease */
 #define FENCE_MARGIN_PART 40u
 
-_Static_assert(FENCE_MARGIN_MS < GUARD_MARGIN_MS, "a guard acts before the fence");
-_Static_assert(GUARD_MARGIN_PART < FENCE_MARGIN_PART, "also with a short lease");
-_Static_assert(DEFAULT_GRACE_MS + GUARD_MARGIN_MS < DEFAULT_LEASE_MS / 2, "a late renewal causes no SIGTERM");
+static_assert(FENCE_MARGIN_MS < GUARD_MARGIN_MS, "a guard acts before the fence");
+static_assert(GUARD_MARGIN_PART < FENCE_MARGIN_PART, "also with a short lease");
+static_assert(DEFAULT_GRACE_MS + GUARD_MARGIN_MS < DEFAULT_LEASE_MS / 2, "a late renewal causes no SIGTERM");
 
 /* ---- after it has ended ---- */
 
@@ -51,8 +51,8 @@ _Static_assert(DEFAULT_GRACE_MS + GUARD_MARGIN_MS < DEFAULT_LEASE_MS / 2, "a lat
 #define POOL_STALL_MINUTES 5u
 #define POOL_STALL_MS (POOL_STALL_MINUTES * 60000ull)
 
-_Static_assert(SRUN_LEASE_MS - SRUN_LEASE_MS / LEASE_RENEWALS > 60000, "with any lease, ranks have a minute to end");
-_Static_assert(SRUN_LEASE_MS < POOL_STALL_MS, "a waiter outlasts a dead holder");
+static_assert(SRUN_LEASE_MS - SRUN_LEASE_MS / LEASE_RENEWALS > 60000, "with any lease, ranks have a minute to end");
+static_assert(SRUN_LEASE_MS < POOL_STALL_MS, "a waiter outlasts a dead holder");
 
 /* ---- a pool's directory: the rules are those of tools/paxshmd/pool/README.md ---- */
 
@@ -63,7 +63,7 @@ _Static_assert(SRUN_LEASE_MS < POOL_STALL_MS, "a waiter outlasts a dead holder")
  * last rename, so a pool that replaces another one waits for this time and a lease (rule 8). */
 #define OWNERSHIP_NOTICE_S 2u
 
-_Static_assert(SIGN_RENEWALS < COLLECT_RENEWALS && COLLECT_RENEWALS < LEASE_RENEWALS, "a sign is found in time");
-_Static_assert(2 * OWNERSHIP_RENAME_MS < OWNERSHIP_NOTICE_S * 1000, "an owner survives a failed rename");
+static_assert(SIGN_RENEWALS < COLLECT_RENEWALS && COLLECT_RENEWALS < LEASE_RENEWALS, "a sign is found in time");
+static_assert(2 * OWNERSHIP_RENAME_MS < OWNERSHIP_NOTICE_S * 1000, "an owner survives a failed rename");
 
 #endif

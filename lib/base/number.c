@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "lib/base/number.h"
 
+#include <stdckdint.h>
 #include <string.h>
 
 const char *number_scan(const char *text, uint64_t *ret)
@@ -11,7 +12,7 @@ const char *number_scan(const char *text, uint64_t *ret)
 	if (!len)
 		return NULL;
 	for (size_t i = 0; i < len; i++)
-		if (__builtin_mul_overflow(n, 10, &n) || __builtin_add_overflow(n, text[i] - '0', &n))
+		if (ckd_mul(&n, n, 10) || ckd_add(&n, n, text[i] - '0'))
 			return NULL;
 	*ret = n;
 	return text + len;

@@ -3,8 +3,6 @@
 #ifndef PAXSHM_LIB_CONVENTION_PROGRAM_END_H
 #define PAXSHM_LIB_CONVENTION_PROGRAM_END_H
 
-#include <stdbool.h>
-
 #include "lib/paxshm.h"
 
 #define REASON_SIGNAL 256 /* see `reason` in struct paxshm_name_info */

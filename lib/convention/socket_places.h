@@ -8,8 +8,6 @@
 #ifndef PAXSHM_LIB_CONVENTION_SOCKET_PLACES_H
 #define PAXSHM_LIB_CONVENTION_SOCKET_PLACES_H
 
-#include <stdbool.h>
-
 #define SOCKET_OF_SITE "/run/paxshm/agent.sock"
 #define SOCKET_PLACES 4u
 #define SOCKET_PLACE_BYTES 4096u

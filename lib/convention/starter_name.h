@@ -6,7 +6,6 @@
 #ifndef PAXSHM_LIB_CONVENTION_STARTER_NAME_H
 #define PAXSHM_LIB_CONVENTION_STARTER_NAME_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>

@@ -24,7 +24,7 @@
 #define FNV_PRIME 0x100000001b3u
 #define FNV_INVERSE 0xce965057aff6957bu
 
-_Static_assert(FNV_PRIME *FNV_INVERSE == 1, "modulo 2^64");
+static_assert(FNV_PRIME * FNV_INVERSE == 1, "modulo 2^64");
 
 static uint64_t fnv1a(const char *text, size_t len)
 {

@@ -3,7 +3,6 @@
 #ifndef PAXSHM_LIB_FILE_FILE_REACH_H
 #define PAXSHM_LIB_FILE_FILE_REACH_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 /* Both look at the file, or else at its nearest ancestor that exists, and may wait for a server. */

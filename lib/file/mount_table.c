@@ -3,7 +3,6 @@
 #include "lib/file/mount_table.h"
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/sysmacros.h>

@@ -180,8 +180,8 @@ static void trigger_automount(const char *path)
 /* A lock asks several times, so each thread keeps its last answer for the present second. */
 struct mount place_find_mount(const char *path)
 {
-	static __thread struct mount answer;
-	static __thread uint64_t answered;
+	static thread_local struct mount answer;
+	static thread_local uint64_t answered;
 	size_t directory_len = (size_t)(strrchr(path, '/') - path) + 1;
 	uint64_t question = hash_bytes((uint64_t)time(NULL), path, directory_len);
 

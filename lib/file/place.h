@@ -9,7 +9,6 @@
 #ifndef PAXSHM_LIB_FILE_PLACE_H
 #define PAXSHM_LIB_FILE_PLACE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -8,8 +8,6 @@
 #ifndef PAXSHM_LIB_GROUP_COLLECTIVE_H
 #define PAXSHM_LIB_GROUP_COLLECTIVE_H
 
-#include <stdbool.h>
-
 #include "lib/paxshm.h"
 
 #define COLLECTIVE_NOTHING INT32_MIN /* a rank's value for a word that another rank fills */

@@ -3,7 +3,6 @@
 #ifndef PAXSHM_LIB_JOB_BATCH_ENVIRONMENT_H
 #define PAXSHM_LIB_JOB_BATCH_ENVIRONMENT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>

@@ -9,7 +9,6 @@
 #ifndef PAXSHM_LIB_JOB_BATCH_JOB_H
 #define PAXSHM_LIB_JOB_BATCH_JOB_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>

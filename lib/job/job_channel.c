@@ -37,7 +37,7 @@ bool job_line_parse(const char *text, struct job_line *ret)
 {
 	int len = 0;
 
-	_Static_assert(sizeof(ret->kind) == 32 && sizeof(ret->node) == 64, "the format has these sizes");
+	static_assert(sizeof(ret->kind) == 32 && sizeof(ret->node) == 64, "the format has these sizes");
 	if (strncmp(text, JOB_CHANNEL_PREFIX, strlen(JOB_CHANNEL_PREFIX)) != 0 ||
 	    sscanf(text, JOB_CHANNEL_PREFIX "%31s %63s %n", ret->kind, ret->node, &len) != 2)
 		return false;

@@ -3,7 +3,6 @@
 #ifndef PAXSHM_LIB_JOB_JOB_NAMES_H
 #define PAXSHM_LIB_JOB_JOB_NAMES_H
 
-#include <stdbool.h>
 #include <string.h>
 
 #include "lib/job/batch_job.h"

@@ -3,7 +3,6 @@
 #ifndef PAXSHM_LIB_JOB_JOB_SHARING_H
 #define PAXSHM_LIB_JOB_JOB_SHARING_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/socket.h>
 #include <sys/un.h>

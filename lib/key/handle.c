@@ -18,7 +18,7 @@
 uint64_t handle_thread_number(void)
 {
 	static uint64_t threads;
-	static __thread uint64_t number;
+	static thread_local uint64_t number;
 
 	if (!number)
 		number = atom_add_relaxed(&threads, 1) + 1;
@@ -75,8 +75,7 @@ int handle_ref(paxshm_session *s, const void *key, size_t len, paxshm_lock_handl
 	return ref(s, key, len, 0, false, ret_handle);
 }
 
-_Static_assert(PAXSHM_PERMITS_MAX == PERMITS_MAX && PAXSHM_PERMIT(UINT64_MAX) == PERMIT_MODULUS - 1,
-	       "as in the tables");
+static_assert(PAXSHM_PERMITS_MAX == PERMITS_MAX && PAXSHM_PERMIT(UINT64_MAX) == PERMIT_MODULUS - 1, "as in the tables");
 
 int paxshm_semaphore_ref(paxshm_session *s, const void *key, size_t len, uint32_t limit,
 			 paxshm_lock_handle **ret_handle)

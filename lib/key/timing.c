@@ -13,7 +13,7 @@ static const uint64_t bounds_us[HISTOGRAM_BUCKETS] = { 30,      100,      300,  
 						       10000,   30000,    100000,    300000,     1000000,
 						       3000000, 10000000, 100000000, 1000000000, NEVER };
 
-_Static_assert(PAXSHM_BUCKETS == HISTOGRAM_BUCKETS, "programs see every bucket");
+static_assert(PAXSHM_BUCKETS == HISTOGRAM_BUCKETS, "programs see every bucket");
 
 /* ---- counting ---- */
 

@@ -11,7 +11,7 @@
 #define NAP_FIRST_NS 50000l /* about a round trip between two agents; it doubles … */
 #define NAP_DOUBLINGS 9u    /* … up to 26 ms */
 
-_Static_assert(PAXSHM_DEADLOCK_MAX == DEADLOCK_MEMBERS_MAX, "the header states the limit");
+static_assert(PAXSHM_DEADLOCK_MAX == DEADLOCK_MEMBERS_MAX, "the header states the limit");
 
 /* Reads member `i` of the cycle in pieces, up to the end of its key. Returns the number of members, or an error. */
 static int read_member(struct paxshm_session *s, struct ring_request *request, unsigned i, struct wait_limit limit,

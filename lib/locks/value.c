@@ -17,7 +17,7 @@
 #define PAUSE_MAX_NS (NS_PER_S / 2)
 #define NAP_NS (5 * NS_PER_MS) /* paxshm_cancel() ends a pause within this time */
 
-_Static_assert(PAXSHM_VALUE_MAX == VALUE_MAX && PAXSHM_VALUE_KEY_MAX == VALUE_KEY_MAX, "the header states the limits");
+static_assert(PAXSHM_VALUE_MAX == VALUE_MAX && PAXSHM_VALUE_KEY_MAX == VALUE_KEY_MAX, "the header states the limits");
 
 static struct ring_request request_about(enum request_op op, const void *key, size_t len)
 {

@@ -25,8 +25,6 @@
 #ifndef PAXSHM_LIB_MESSAGES_NAME_MESSAGE_H
 #define PAXSHM_LIB_MESSAGES_NAME_MESSAGE_H
 
-#include <stdbool.h>
-
 #include "lib/paxshm.h"
 
 struct name_message {

@@ -94,4 +94,4 @@ int paxshm_stop(paxshm_session *s, const void *key, size_t len, uint32_t flags, 
 	return rc ? rc : await_end(s, key, len, wait_limit);
 }
 
-_Static_assert(PAXSHM_STOP_NEXT == STOP_NEXT, "the request has the caller's flags");
+static_assert(PAXSHM_STOP_NEXT == STOP_NEXT, "the request has the caller's flags");

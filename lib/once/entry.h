@@ -4,7 +4,6 @@
 #define PAXSHM_LIB_ONCE_ENTRY_H
 
 #include <linux/limits.h>
-#include <stdbool.h>
 #include <sys/stat.h>
 
 #define ENTRY_PATH_BYTES (PATH_MAX + 80) /* of a path to which hidden names are added */

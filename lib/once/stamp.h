@@ -3,7 +3,6 @@
 #ifndef PAXSHM_LIB_ONCE_STAMP_H
 #define PAXSHM_LIB_ONCE_STAMP_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define STAMP_TEXT_BYTES 64 /* of a stamp's line and one further, short line */

@@ -15,7 +15,7 @@ struct settings {
 	} ranks;
 	/* The settings of job_channel.h, up to "start". They contain the key, so only the first rank of each node gets
 	 * them. They are sent as 32-bit words. */
-	_Alignas(int32_t) char lines[704];
+	alignas(int32_t) char lines[704];
 	bool is_in_job; /* as in struct job_settings */
 };
 

@@ -42,7 +42,7 @@ void fork_unblock_signals(void);
 int exec_program(const char *file, const char *const argv[]);
 
 /* Executes a user's command. If that fails, ends the process with exec_refuse(). */
-_Noreturn void exec_command(const char *tool, char *const argv[]);
+[[noreturn]] void exec_command(const char *tool, char *const argv[]);
 
 /* Prints "TOOL: FILE: reason" for the -errno `rc`. Returns EXIT_NOT_FOUND or EXIT_NOT_RUN. For a file that exists,
  * ENOENT means that its interpreter is missing. */

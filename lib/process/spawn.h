@@ -7,7 +7,6 @@
 #define PAXSHM_LIB_PROCESS_SPAWN_H
 
 #include <limits.h>
-#include <stdbool.h>
 #include <sys/types.h>
 
 #define FD_NULL INT_MIN /* in place of a descriptor: /dev/null */

@@ -8,7 +8,6 @@
 #ifndef PAXSHM_LIB_SESSION_DESCRIPTOR_H
 #define PAXSHM_LIB_SESSION_DESCRIPTOR_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Moves a new descriptor off 0, 1 and 2, which a program writes to and redirects without asking. Returns its number,

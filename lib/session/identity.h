@@ -7,7 +7,6 @@
 #ifndef PAXSHM_LIB_SESSION_IDENTITY_H
 #define PAXSHM_LIB_SESSION_IDENTITY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct paxshm_session;

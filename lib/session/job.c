@@ -10,7 +10,7 @@
 #define NAP_FIRST_NS 50000l /* about a round trip between two agents; it doubles … */
 #define NAP_DOUBLINGS 9u    /* … up to 26 ms */
 
-_Static_assert(PAXSHM_JOB_BYTES == sizeof(((struct job_label *)0)->id), "an id is copied whole");
+static_assert(PAXSHM_JOB_BYTES == sizeof(((struct job_label *)0)->id), "an id is copied whole");
 
 void job_tell(struct paxshm_session *s, int32_t rank)
 {

@@ -8,7 +8,7 @@
 #define TICK_NS (10 * NS_PER_MS) /* one tick of a kernel with HZ=100, the lowest setting */
 #define TRIES 8u                 /* few are needed, because the agent writes a session's row in a few instructions */
 
-_Static_assert(PAXSHM_PROGRAM_BYTES == sizeof(((struct session_row *)0)->program), "layout");
+static_assert(PAXSHM_PROGRAM_BYTES == sizeof(((struct session_row *)0)->program), "layout");
 
 /* ---- names ---- */
 
@@ -90,8 +90,8 @@ uint64_t since_checked_by_clock(uint64_t since_ns)
  * it. */
 static void who_clear(uint32_t host, struct paxshm_who *ret)
 {
-	_Static_assert(sizeof(*ret) == 40 + PAXSHM_NAME_BYTES + PAXSHM_PROGRAM_BYTES,
-		       "no field but the host's name is forgotten");
+	static_assert(sizeof(*ret) == 40 + PAXSHM_NAME_BYTES + PAXSHM_PROGRAM_BYTES,
+		      "no field but the host's name is forgotten");
 	ret->size = sizeof(*ret);
 	ret->host_id = host;
 	ret->pid = ret->session = 0;

@@ -11,8 +11,6 @@
 #ifndef PAXSHM_LIB_SESSION_SIGNAL_HOOK_H
 #define PAXSHM_LIB_SESSION_SIGNAL_HOOK_H
 
-#include <stdbool.h>
-
 /* Returns whether the calling thread should return with -EINTR. If the hook is NULL, only EINTR ends a wait. */
 extern bool (*signal_hook)(void);
 /* Runs the postponed handlers for a wait that holds nothing and cannot be repeated. Returns whether it goes on. */

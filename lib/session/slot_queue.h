@@ -6,7 +6,7 @@
 #include "lib/base/base.h"
 #include "shm/layout.h"
 
-_Static_assert(RING_CALLS <= UINT8_MAX + 1, "a slot fits into a byte");
+static_assert(RING_CALLS <= UINT8_MAX + 1, "a slot fits into a byte");
 
 struct slot_queue {
 	uint32_t head, count;

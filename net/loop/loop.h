@@ -15,7 +15,6 @@
 #ifndef PAXSHM_NET_LOOP_LOOP_H
 #define PAXSHM_NET_LOOP_LOOP_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/socket.h>

@@ -113,7 +113,7 @@ struct paxos_slot {
 	 */
 	unsigned char few[PAXOS_FEW];
 };
-_Static_assert(sizeof(struct paxos_slot) == 256, "whole cache lines");
+static_assert(sizeof(struct paxos_slot) == 256, "whole cache lines");
 
 struct paxos_memory {
 	uint64_t promised;       /* highest ballot promised or accepted in */

@@ -18,7 +18,6 @@
 #ifndef PAXSHM_NET_TLS_TLS_H
 #define PAXSHM_NET_TLS_TLS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

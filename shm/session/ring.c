@@ -12,9 +12,9 @@
 #include "shm/segment_header.h"
 #include "shm/session/mailbox.h"
 
-_Static_assert((RING_REQUESTS & (RING_REQUESTS - 1)) == 0, "counts wrap");
-_Static_assert((RING_CALLS & (RING_CALLS - 1)) == 0, "counts wrap");
-_Static_assert(sizeof(struct ring_request) % 8 == 0, "copied by words");
+static_assert((RING_REQUESTS & (RING_REQUESTS - 1)) == 0, "counts wrap");
+static_assert((RING_CALLS & (RING_CALLS - 1)) == 0, "counts wrap");
+static_assert(sizeof(struct ring_request) % 8 == 0, "copied by words");
 
 /* ---- making and recognising ---- */
 
@@ -95,7 +95,7 @@ bool ring_watch(struct session_rings *r, uint32_t what)
 typedef uint64_t __attribute__((may_alias)) any_word;
 
 #define HEAD_WORDS (offsetof(struct ring_request, key) / 8)
-_Static_assert(offsetof(struct ring_request, key) % 8 == 0, "the key begins a word");
+static_assert(offsetof(struct ring_request, key) % 8 == 0, "the key begins a word");
 
 /*
  * Copies a request up to the end of its key. Each word is loaded exactly once, which memcpy() does not guarantee. So

@@ -16,8 +16,6 @@
 #ifndef PAXSHM_SHM_SESSION_RING_H
 #define PAXSHM_SHM_SESSION_RING_H
 
-#include <stdbool.h>
-
 #include "shm/layout.h"
 
 static inline bool request_acquires(uint32_t op)

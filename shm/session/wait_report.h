@@ -63,7 +63,7 @@ struct deadlock_member {
 
 #define DEADLOCK_PIECE sizeof(((struct ring_completion *)0)->piece)
 
-_Static_assert(sizeof(struct deadlock_member) % DEADLOCK_PIECE == 0, "no piece spans two members");
-_Static_assert(sizeof(struct wait_report) <= REQUEST_BYTES_MAX, "a request can carry it");
+static_assert(sizeof(struct deadlock_member) % DEADLOCK_PIECE == 0, "no piece spans two members");
+static_assert(sizeof(struct wait_report) <= REQUEST_BYTES_MAX, "a request can carry it");
 
 #endif

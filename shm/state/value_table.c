@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "shm/state/value_table.h"
 
+#include <stdckdint.h>
 #include <errno.h>
 
 #include "shm/state/loss.h"
@@ -45,8 +46,8 @@ static int number_parse(const struct value_cell *cell, int64_t *ret)
 	for (uint32_t i = negative; i < cell->len; i++) {
 		if (cell->bytes[i] < '0' || cell->bytes[i] > '9')
 			return -EILSEQ;
-		overflows |= __builtin_mul_overflow(sum, 10, &sum);
-		overflows |= __builtin_sub_overflow(sum, cell->bytes[i] - '0', &sum);
+		overflows |= ckd_mul(&sum, sum, 10);
+		overflows |= ckd_sub(&sum, sum, cell->bytes[i] - '0');
 	}
 	if (overflows || (!negative && sum == INT64_MIN))
 		return -EOVERFLOW;
@@ -80,7 +81,7 @@ int value_table_add(struct tables *t, struct undo *u, const struct command *c, i
 
 	if (rc < 0)
 		return rc;
-	if (__builtin_add_overflow(before, c->value.by, &sum))
+	if (ckd_add(&sum, before, c->value.by))
 		return -EOVERFLOW;
 	number_store(t, u, row, sum);
 	*ret_before = before;

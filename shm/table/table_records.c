@@ -2,9 +2,9 @@
 #include "shm/table/table_records.h"
 #include "shm/atom.h"
 
-_Static_assert(LOCK_VALUE_AGREED == 3 * 8 + 2 + 1 + 1 + 2 * 2 + 4, "the row record has every agreed field");
-_Static_assert(sizeof(struct agreed) == 6 * 8 + 4 + 12 * 4 + 4, "every field is written (and one spare)");
-_Static_assert(sizeof(struct name_row) == PUBLISHED_BYTES + 4, "every field is written, but for seq");
+static_assert(LOCK_VALUE_AGREED == 3 * 8 + 2 + 1 + 1 + 2 * 2 + 4, "the row record has every agreed field");
+static_assert(sizeof(struct agreed) == 6 * 8 + 4 + 12 * 4 + 4, "every field is written (and one spare)");
+static_assert(sizeof(struct name_row) == PUBLISHED_BYTES + 4, "every field is written, but for seq");
 
 struct row_record record_of_row(const struct tables *t, uint32_t i, uint8_t ret_key[KEY_PADDED])
 {

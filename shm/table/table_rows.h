@@ -12,7 +12,7 @@
 #define KEY_CELL_WORDS (KEY_CELL / 8)
 #define KEY_WORDS (KEY_INLINE_WORDS + KEY_CELLS * KEY_CELL_WORDS)
 
-_Static_assert(KEY_WORDS * 8 >= KEY_MAX, "the longest key has room");
+static_assert(KEY_WORDS * 8 >= KEY_MAX, "the longest key has room");
 
 /* ---- a key as words: padded with zeros, so that equal keys are equal words ---- */
 
@@ -57,9 +57,9 @@ static inline bool key_words_init(struct key_words *k, const void *key, uint32_t
 
 /* ---- rows, for both sides ---- */
 
-_Static_assert(offsetof(struct tables, recoveries) % 8 == 0 &&
-		       offsetof(struct tables, ready) == offsetof(struct tables, recoveries) + 4,
-	       "whoever reads looks at both at once");
+static_assert(offsetof(struct tables, recoveries) % 8 == 0 &&
+		      offsetof(struct tables, ready) == offsetof(struct tables, recoveries) + 4,
+	      "whoever reads looks at both at once");
 
 /* `recoveries` and, in the upper half, `ready`. */
 static inline uint64_t tables_state(const struct tables *t)

@@ -76,7 +76,7 @@ static inline const uint64_t *tags_first(const struct table_bucket *b, uint64_t 
 {
 	return (const uint64_t *)((const char *)b + __builtin_ctzll(fitting) + 1);
 }
-_Static_assert(offsetof(struct table_bucket, slot) == 8, "tags_first()");
+static_assert(offsetof(struct table_bucket, slot) == 8, "tags_first()");
 
 /* The first slot of its own bucket that may lead to a key of this hash; NULL: none. */
 static inline __attribute__((always_inline)) const uint64_t *slots_first(const struct tables *t, uint64_t hash)

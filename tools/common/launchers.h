@@ -10,7 +10,6 @@
 #define PAXSHM_TOOLS_COMMON_LAUNCHERS_H
 
 #include <limits.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

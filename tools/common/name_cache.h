@@ -8,7 +8,6 @@
 #ifndef PAXSHM_TOOLS_COMMON_NAME_CACHE_H
 #define PAXSHM_TOOLS_COMMON_NAME_CACHE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "tools/common/name_service.h"

@@ -8,7 +8,6 @@
 #ifndef PAXSHM_TOOLS_COMMON_NAME_SERVICE_H
 #define PAXSHM_TOOLS_COMMON_NAME_SERVICE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define NAME_SERVICE_NO_ID UINT32_MAX

@@ -12,7 +12,6 @@
 #ifndef PAXSHM_TOOLS_COMMON_PROCESS_TREE_H
 #define PAXSHM_TOOLS_COMMON_PROCESS_TREE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 

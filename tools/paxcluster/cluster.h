@@ -17,7 +17,6 @@
 #define PAXSHM_TOOLS_PAXCLUSTER_CLUSTER_H
 
 #include <signal.h>
-#include <stdbool.h>
 
 #include "lib/paxshm.h"
 #include "tools/paxcluster/process.h"

@@ -10,7 +10,7 @@
 
 #include "lib/process/fork.h"
 
-static _Noreturn void work(const struct cluster *c, bool keep, int fd)
+[[noreturn]] static void work(const struct cluster *c, bool keep, int fd)
 {
 	ssize_t got;
 	sigset_t all;

@@ -45,7 +45,7 @@ static int open_log(const char *path)
 /* ---- in the child ---- */
 
 /* Ends the child with a message that the parent prints. */
-__attribute__((format(printf, 1, 2))) static _Noreturn void give_up(const char *format, ...)
+[[noreturn]] __attribute__((format(printf, 1, 2))) static void give_up(const char *format, ...)
 {
 	va_list args;
 
@@ -55,7 +55,7 @@ __attribute__((format(printf, 1, 2))) static _Noreturn void give_up(const char *
 	_exit(EXIT_NOT_FOUND);
 }
 
-static _Noreturn void become_keeper(const struct cluster *c, unsigned n, bool bootstrap)
+[[noreturn]] static void become_keeper(const struct cluster *c, unsigned n, bool bootstrap)
 {
 	const char *program = getenv("PAXSHMD");
 	char name[16], room[PATH_MAX];

@@ -8,7 +8,6 @@
 #ifndef PAXSHM_TOOLS_PAXCLUSTER_NET_H
 #define PAXSHM_TOOLS_PAXCLUSTER_NET_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

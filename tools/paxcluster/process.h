@@ -9,7 +9,6 @@
 #ifndef PAXSHM_TOOLS_PAXCLUSTER_PROCESS_H
 #define PAXSHM_TOOLS_PAXCLUSTER_PROCESS_H
 
-#include <stdbool.h>
 #include <stdio.h>
 #include <sys/types.h>
 

@@ -18,7 +18,7 @@ struct contents {
 	struct holder_record records[RECORDS];
 };
 
-_Static_assert(sizeof(struct contents) == 4096, "a stored format");
+static_assert(sizeof(struct contents) == 4096, "a stored format");
 
 static int write_at(int fd, const void *bytes, size_t len, size_t offset)
 {

@@ -9,7 +9,6 @@
 #ifndef PAXSHM_LIB_FILE_LOCK_HIDDEN_HOLDER_RECORD_H
 #define PAXSHM_LIB_FILE_LOCK_HIDDEN_HOLDER_RECORD_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { RECORD_EXCLUSIVE = 1, RECORD_HEEDS_HOLDER_FILES = 2 };

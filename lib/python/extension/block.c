@@ -41,7 +41,7 @@ static PyObject *exit_type, *block_type, *acquired_type, *instruction_name;
 /* The block whose `with` statement is about to call __enter__(). No other code runs before that call. */
 static struct block *entering;
 static struct block *spare; /* a freed block, kept to save the next statement an allocation */
-static _Thread_local uint64_t calls;
+static thread_local uint64_t calls;
 
 /* ---- blocks ---- */
 

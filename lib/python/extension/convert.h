@@ -11,8 +11,6 @@
 #define Py_LIMITED_API 0x03060000
 #include <Python.h>
 
-#include <stdbool.h>
-
 #include "lib/paxshm.h"
 
 /* Imports the classes of results and errors. Returns 0, or -1 with an exception. */

@@ -42,7 +42,7 @@ struct hold {
 };
 
 static PyObject *hold_type;
-static _Thread_local const struct hold *queued; /* the Hold for which this thread waits in the library */
+static thread_local const struct hold *queued; /* the Hold for which this thread waits in the library */
 
 /* ---- Hold ---- */
 

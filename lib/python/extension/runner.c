@@ -18,7 +18,7 @@ static PyObject *runners, *modules;
 static Py_ssize_t modules_seen;
 static struct probe running_loop, current_greenlet;
 static PyObject *running_tasks; /* asyncio's dict of running tasks, cheaper to check than running_loop; may be NULL */
-static _Thread_local enum thread_kind thread_kind;
+static thread_local enum thread_kind thread_kind;
 
 /* ---- asyncio and greenlet ---- */
 

@@ -16,9 +16,9 @@ static struct {
 	pid_t pid; /* that has opened it */
 } wakeups;
 static int program_fd = REFUSED; /* the wakeup descriptor that ours replaces; REFUSED: no thread watches */
-static _Thread_local bool is_on;
+static thread_local bool is_on;
 /* The pid of the process in which Python refused set_wakeup_fd() to this thread. */
-static _Thread_local pid_t refused_in;
+static thread_local pid_t refused_in;
 
 int signal_watch_init(void)
 {

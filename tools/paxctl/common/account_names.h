@@ -9,8 +9,6 @@
 #ifndef PAXSHM_TOOLS_PAXCTL_COMMON_ACCOUNT_NAMES_H
 #define PAXSHM_TOOLS_PAXCTL_COMMON_ACCOUNT_NAMES_H
 
-#include <stdbool.h>
-
 #include "lib/paxshm.h"
 
 #define SPACE_TEXT (2 * PAXSHM_NAME_BYTES + 2)

@@ -3,7 +3,6 @@
 #include "tools/paxctl/common/escape.h"
 
 #include <errno.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -7,7 +7,6 @@
 #define PAXSHM_TOOLS_PAXCTL_COMMON_HELPER_THREAD_H
 
 #include <pthread.h>
-#include <stdbool.h>
 
 #include "lib/paxshm.h"
 

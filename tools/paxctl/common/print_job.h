@@ -9,7 +9,6 @@
 #define PAXSHM_TOOLS_PAXCTL_COMMON_PRINT_JOB_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 #include "lib/paxshm.h"
 

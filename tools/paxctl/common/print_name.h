@@ -9,7 +9,6 @@
 
 #include <argp.h>
 #include <jansson.h>
-#include <stdbool.h>
 
 #include "lib/convention/program_end.h"
 

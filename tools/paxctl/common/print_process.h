@@ -8,7 +8,6 @@
 #define PAXSHM_TOOLS_PAXCTL_COMMON_PRINT_PROCESS_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 #include "lib/paxshm.h"
 #include "tools/paxctl/common/print_job.h"

@@ -3,7 +3,6 @@
 #include "tools/paxctl/common/signals.h"
 
 #include <signal.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <unistd.h>
 

@@ -8,8 +8,6 @@
 #ifndef PAXSHM_TOOLS_PAXCTL_COMMON_SIGNALS_H
 #define PAXSHM_TOOLS_PAXCTL_COMMON_SIGNALS_H
 
-#include <stdbool.h>
-
 /* Called once, in main(). */
 void signals_ignore_warnings(void);
 /* Called once, in main(). As the first process of a PID namespace, paxctl gets no signal that has the default action

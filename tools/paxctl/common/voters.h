@@ -4,8 +4,6 @@
 #ifndef PAXSHM_TOOLS_PAXCTL_COMMON_VOTERS_H
 #define PAXSHM_TOOLS_PAXCTL_COMMON_VOTERS_H
 
-#include <stdbool.h>
-
 #include "lib/paxshm.h"
 
 bool is_voter(const struct paxshm_host *host); /* with or without a vote */

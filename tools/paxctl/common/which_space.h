@@ -6,8 +6,6 @@
 #ifndef PAXSHM_TOOLS_PAXCTL_COMMON_WHICH_SPACE_H
 #define PAXSHM_TOOLS_PAXCTL_COMMON_WHICH_SPACE_H
 
-#include <stdbool.h>
-
 #include "lib/paxshm.h"
 
 #define SITE_SPACE "default" /* the site's own tables */

@@ -5,8 +5,6 @@
 #ifndef PAXSHM_TOOLS_PAXCTL_JOB_ENVIRONMENT_H
 #define PAXSHM_TOOLS_PAXCTL_JOB_ENVIRONMENT_H
 
-#include <stdbool.h>
-
 /* Returns whether this process runs below a paxctl job of the same batch job. If `join` is not NULL, that paxctl job
  * must also have joined the pool in this directory. */
 bool environment_is_enclosed(const char *join);

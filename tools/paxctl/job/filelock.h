@@ -6,8 +6,6 @@
 #ifndef PAXSHM_TOOLS_PAXCTL_JOB_FILELOCK_H
 #define PAXSHM_TOOLS_PAXCTL_JOB_FILELOCK_H
 
-#include <stdbool.h>
-
 /* Puts that directory first in PYTHONPATH, for all nodes. On failure it prints the reason and returns false. */
 bool filelock_set_path(void);
 

@@ -9,8 +9,6 @@
 #ifndef PAXSHM_TOOLS_PAXCTL_JOB_HOSTS_H
 #define PAXSHM_TOOLS_PAXCTL_JOB_HOSTS_H
 
-#include <stdbool.h>
-
 #include "lib/job/job_channel.h"
 #include "lib/paxshm.h"
 

@@ -9,7 +9,6 @@
 #define PAXSHM_TOOLS_PAXCTL_JOB_LAUNCHER_H
 
 #include <limits.h>
-#include <stdbool.h>
 
 #include "lib/job/scheduler.h"
 #include "tools/paxctl/job/hosts.h"

@@ -6,7 +6,6 @@
 #ifndef PAXSHM_TOOLS_PAXCTL_JOB_PROCESS_H
 #define PAXSHM_TOOLS_PAXCTL_JOB_PROCESS_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 struct received_signal {

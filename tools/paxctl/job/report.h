@@ -3,7 +3,6 @@
 #ifndef PAXSHM_TOOLS_PAXCTL_JOB_REPORT_H
 #define PAXSHM_TOOLS_PAXCTL_JOB_REPORT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 

@@ -32,7 +32,7 @@ struct slurm_job {
 	unsigned uid;
 };
 
-static _Noreturn __attribute__((format(printf, 1, 2))) void refuse(const char *format, ...)
+[[noreturn]] static __attribute__((format(printf, 1, 2))) void refuse(const char *format, ...)
 {
 	char text[QUERY_BYTES];
 	va_list args;
@@ -149,8 +149,8 @@ static void add_option(const char ***at, const char *option, const char *value)
 
 /* Executes srun to run paxctl in a new step of the job. The step reserves no resources, and the loss of its node does
  * not end the job. It runs in /, because the node may lack the caller's directory. */
-static _Noreturn void become_srun(const struct visit *visit, const struct slurm_job *job, char **command,
-				  const struct common *common)
+[[noreturn]] static void become_srun(const struct visit *visit, const struct slurm_job *job, char **command,
+				     const struct common *common)
 {
 	static const char *const srun[] = { "srun",         "--job-name=paxctl", "--nodes=1",   "--ntasks=1",
 					    "--overlap",    "--mem=0",           "--gres=none", "--mpi=none",
@@ -204,8 +204,8 @@ static bool forward_errors(int fd)
 	return task_exited;
 }
 
-static _Noreturn void run_step(const struct visit *visit, const struct slurm_job *job, char **command,
-			       const struct common *common)
+[[noreturn]] static void run_step(const struct visit *visit, const struct slurm_job *job, char **command,
+				  const struct common *common)
 {
 	int ends[2], status = 0;
 

@@ -71,8 +71,8 @@ static void tidy_up(const char *own)
 		unlink(own);
 }
 
-static _Noreturn void background_main(const struct background *b, const struct files *files, const char *own,
-				      const char *key, uint64_t deadline_ns)
+[[noreturn]] static void background_main(const struct background *b, const struct files *files, const char *own,
+					 const char *key, uint64_t deadline_ns)
 {
 	struct common common = *b->common;
 	struct lock_options options = { .common = &common,

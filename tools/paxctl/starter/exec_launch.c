@@ -28,7 +28,7 @@ static const char *own_program(char path[PATH_MAX])
 	return realpath(OWN_PROGRAM, path) ? path : OWN_PROGRAM;
 }
 
-static _Noreturn void become_run(const struct starter_request *request, int log)
+[[noreturn]] static void become_run(const struct starter_request *request, int log)
 {
 	char path[PATH_MAX];
 	const char *paxctl = own_program(path);

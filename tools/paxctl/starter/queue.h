@@ -3,8 +3,6 @@
 #ifndef PAXSHM_TOOLS_PAXCTL_STARTER_QUEUE_H
 #define PAXSHM_TOOLS_PAXCTL_STARTER_QUEUE_H
 
-#include <stdbool.h>
-
 #include "lib/paxshm.h"
 
 #define QUEUE_HOSTS 8u

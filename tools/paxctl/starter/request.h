@@ -8,8 +8,6 @@
 #ifndef PAXSHM_TOOLS_PAXCTL_STARTER_REQUEST_H
 #define PAXSHM_TOOLS_PAXCTL_STARTER_REQUEST_H
 
-#include <stdbool.h>
-
 #include "lib/paxshm.h"
 #include "tools/paxctl/starter/inherited.h"
 

@@ -78,7 +78,7 @@ static int work(struct worker *w, char *bytes, size_t len)
 	return rc;
 }
 
-_Noreturn void worker_main(struct worker *w, const struct paxshm_message *message, int reply_fd, int lifeline_fd)
+[[noreturn]] void worker_main(struct worker *w, const struct paxshm_message *message, int reply_fd, int lifeline_fd)
 {
 	char request[PAXSHM_MESSAGE_MAX], reply[PAXSHM_MESSAGE_MAX];
 	int fds[] = { 0, 1, 2, [WORKER_REPLY_FD] = reply_fd, [WORKER_LIFELINE_FD] = lifeline_fd };

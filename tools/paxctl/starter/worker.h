@@ -27,6 +27,6 @@ struct worker {
 
 /* Carries out the request, sends the reply to the starter and exits. It runs in the forked process; the caller has set
  * `common`, `host` and `job`. */
-_Noreturn void worker_main(struct worker *w, const struct paxshm_message *message, int reply_fd, int lifeline_fd);
+[[noreturn]] void worker_main(struct worker *w, const struct paxshm_message *message, int reply_fd, int lifeline_fd);
 
 #endif

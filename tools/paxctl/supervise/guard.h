@@ -16,7 +16,6 @@
 #ifndef PAXSHM_TOOLS_PAXCTL_SUPERVISE_GUARD_H
 #define PAXSHM_TOOLS_PAXCTL_SUPERVISE_GUARD_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "lib/base/base.h"

@@ -7,8 +7,6 @@
 #ifndef PAXSHM_TOOLS_PAXCTL_SUPERVISE_LEASE_H
 #define PAXSHM_TOOLS_PAXCTL_SUPERVISE_LEASE_H
 
-#include <stdbool.h>
-
 #include "lib/paxshm.h"
 
 struct lease {

@@ -32,10 +32,10 @@ bool lock_run_command(struct lock_run *r, struct child *child);
 /* Releases the lock, or lets it end with the session. Returns as locked_command_check(). */
 int lock_run_release(struct lock_run *r);
 /* Releases the lock, and ends as the command did, or with EXIT_LOST. */
-_Noreturn void lock_run_end(struct lock_run *r);
+[[noreturn]] void lock_run_end(struct lock_run *r);
 
 /* Closes the session, and exits with the status `failure`. If that is 0, the process ends as `status` says. */
-_Noreturn void lock_run_exit(struct lock_run *r, int failure);
+[[noreturn]] void lock_run_exit(struct lock_run *r, int failure);
 /* Follows a wait for the command's descendants, or for a sync. If paxctl was asked to terminate meanwhile, `status`
  * becomes that signal; otherwise a shell would continue its loop. */
 void lock_run_heed_signals(struct lock_run *r);

@@ -12,7 +12,6 @@
 #ifndef PAXSHM_TOOLS_PAXCTL_SUPERVISE_SUSPENSION_H
 #define PAXSHM_TOOLS_PAXCTL_SUPERVISE_SUSPENSION_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define SUSPENSION_LOOK_MS 500u

@@ -8,7 +8,6 @@
 #define PAXSHM_TOOLS_PAXSHMD_COMMON_CGROUP_H
 
 #include <limits.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct cgroup_memory {

@@ -2,7 +2,6 @@
 #include "tools/paxshmd/common/core_dump.h"
 
 #include <fcntl.h>
-#include <stdbool.h>
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>

@@ -4,7 +4,6 @@
 #define PAXSHM_TOOLS_PAXSHMD_COMMON_FILES_H
 
 #include <errno.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 #include <unistd.h>

@@ -14,7 +14,6 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_COMMON_LOG_H
 #define PAXSHM_TOOLS_PAXSHMD_COMMON_LOG_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <syslog.h> /* LOG_ERR, … */
 

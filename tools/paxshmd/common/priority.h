@@ -19,7 +19,6 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_COMMON_PRIORITY_H
 #define PAXSHM_TOOLS_PAXSHMD_COMMON_PRIORITY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "tools/paxshmd/config/config.h"

@@ -12,7 +12,6 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_COMMON_PROCESS_LIST_H
 #define PAXSHM_TOOLS_PAXSHMD_COMMON_PROCESS_LIST_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>

@@ -9,7 +9,6 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_DISK_ERA_FILE_FORMAT_H
 #define PAXSHM_TOOLS_PAXSHMD_DISK_ERA_FILE_FORMAT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

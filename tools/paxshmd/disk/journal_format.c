@@ -20,7 +20,7 @@ struct batch_head {
 
 #define RECORD_HEAD offsetof(struct journal_record, bytes)
 
-_Static_assert(sizeof(struct file_head) == 64 && sizeof(struct batch_head) == 32 && RECORD_HEAD == 32, "the format");
+static_assert(sizeof(struct file_head) == 64 && sizeof(struct batch_head) == 32 && RECORD_HEAD == 32, "the format");
 
 static uint64_t checksum(uint64_t journal, const unsigned char *batch, uint64_t records_len)
 {

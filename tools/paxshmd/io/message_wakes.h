@@ -9,7 +9,6 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_IO_MESSAGE_WAKES_H
 #define PAXSHM_TOOLS_PAXSHMD_IO_MESSAGE_WAKES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define MESSAGE_WAKES_MAX 1024u /* a power of two */

@@ -10,7 +10,6 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_IO_PROGRAM_GUARDS_H
 #define PAXSHM_TOOLS_PAXSHMD_IO_PROGRAM_GUARDS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Implements agent_config.runs_under: returns whether the session `slot` runs under the guard that has the session

@@ -6,7 +6,6 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_IO_SESSION_EVENTS_H
 #define PAXSHM_TOOLS_PAXSHMD_IO_SESSION_EVENTS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct reactor;

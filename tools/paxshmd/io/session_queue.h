@@ -10,8 +10,6 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_IO_SESSION_QUEUE_H
 #define PAXSHM_TOOLS_PAXSHMD_IO_SESSION_QUEUE_H
 
-#include <stdbool.h>
-
 #define SESSION_QUEUE_MAX 512u /* further ones are refused, and the library tries again later */
 #define SESSION_READERS_MAX 32u
 

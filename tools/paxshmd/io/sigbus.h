@@ -11,7 +11,6 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_IO_SIGBUS_H
 #define PAXSHM_TOOLS_PAXSHMD_IO_SIGBUS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #define SIGBUS_AREAS 4096u /* one for each session slot, and the arena */

@@ -18,7 +18,6 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_IO_SPIN_H
 #define PAXSHM_TOOLS_PAXSHMD_IO_SPIN_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define SPIN_NS 100000ull

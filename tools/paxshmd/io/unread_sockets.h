@@ -10,8 +10,6 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_IO_UNREAD_SOCKETS_H
 #define PAXSHM_TOOLS_PAXSHMD_IO_UNREAD_SOCKETS_H
 
-#include <stdbool.h>
-
 #define UNREAD_SOCKETS_MAX 128u
 
 void unread_sockets_begin(void); /* without this call, none is counted */

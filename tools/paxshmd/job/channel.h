@@ -3,7 +3,6 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_JOB_CHANNEL_H
 #define PAXSHM_TOOLS_PAXSHMD_JOB_CHANNEL_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "lib/job/job_channel.h"

@@ -4,7 +4,6 @@
 #define PAXSHM_TOOLS_PAXSHMD_KEEPER_AGENT_PROCESS_H
 
 #include <signal.h>
-#include <stdbool.h>
 #include <sys/types.h>
 
 struct agent_process {

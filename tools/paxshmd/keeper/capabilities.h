@@ -11,8 +11,6 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_CAPABILITIES_H
 #define PAXSHM_TOOLS_PAXSHMD_KEEPER_CAPABILITIES_H
 
-#include <stdbool.h>
-
 /* Gives these capabilities up and keeps all others. Does nothing for root. Returns 0 or -errno. */
 int capabilities_drop(void);
 

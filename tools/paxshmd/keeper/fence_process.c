@@ -24,7 +24,7 @@
 enum { KEEPER_FD = STDERR_FILENO + 1, TABLES_FD, ARENA_FD, ROLES_FD };
 
 /* The fence leaves the job's session and blocks all signals, because it must outlast the programs. */
-static _Noreturn void become_fence(int keeper_fd, const int *segments, struct fence_task task)
+[[noreturn]] static void become_fence(int keeper_fd, const int *segments, struct fence_task task)
 {
 	int fds[] = { [STDIN_FILENO] = FD_NULL,
 		      [STDOUT_FILENO] = FD_NULL,

@@ -3,7 +3,6 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_SESSION_FDS_H
 #define PAXSHM_TOOLS_PAXSHMD_KEEPER_SESSION_FDS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "tools/paxshmd/common/keeper_ipc.h"

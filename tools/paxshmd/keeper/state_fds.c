@@ -69,7 +69,7 @@ void state_fds_take(struct state_fds *s, const struct ipc_message *m, int *fds, 
 	int *const listen[] = { &s->client_fd, &s->liveness_fd, &s->peer_fd };
 	int *const config[] = { &s->config_fd };
 
-	_Static_assert(AGENT_SEGMENTS == 4, "all segments are in use");
+	static_assert(AGENT_SEGMENTS == 4, "all segments are in use");
 	switch (m->kind) {
 	case IPC_CONFIG: replace(config, 1, fds, n); break;
 	case IPC_LISTEN: replace(listen, 3, fds, n); break;

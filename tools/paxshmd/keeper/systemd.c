@@ -8,7 +8,7 @@
 #include "lib/base/base.h"
 #include "lib/base/optional.h"
 
-_Static_assert(SYSTEMD_FIRST_FD == SD_LISTEN_FDS_START, "as sd_listen_fds(3) says");
+static_assert(SYSTEMD_FIRST_FD == SD_LISTEN_FDS_START, "as sd_listen_fds(3) says");
 
 static struct optional libsystemd = { .soname = "libsystemd.so.0", .newest = "sd_listen_fds_with_names" };
 

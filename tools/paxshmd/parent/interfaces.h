@@ -5,7 +5,6 @@
 #define PAXSHM_TOOLS_PAXSHMD_PARENT_INTERFACES_H
 
 #include <net/if.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

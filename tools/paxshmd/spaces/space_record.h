@@ -7,7 +7,6 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_SPACES_SPACE_RECORD_H
 #define PAXSHM_TOOLS_PAXSHMD_SPACES_SPACE_RECORD_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define SPACE_RECORDS_MAX 65536u /* spaces that ever existed, also closed and removed ones */

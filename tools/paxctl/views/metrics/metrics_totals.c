@@ -20,7 +20,7 @@
 /* A histogram is its buckets, which are not cumulative here, and then its sum. */
 enum { REFUSALS, REVOCATIONS, EVICTIONS, DEATHS, COLD, WAIT = COLD + PAXSHM_BUCKETS + 1 };
 
-_Static_assert(WAIT + PAXSHM_BUCKETS + 1 == TOTALS_COUNTS, "every count has a place");
+static_assert(WAIT + PAXSHM_BUCKETS + 1 == TOTALS_COUNTS, "every count has a place");
 
 static const struct space_counts nothing = { .is_known = true };
 

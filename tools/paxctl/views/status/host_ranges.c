@@ -2,7 +2,6 @@
 #include "tools/paxctl/views/status/host_ranges.h"
 
 #include <ctype.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -3,8 +3,6 @@
 #ifndef PAXSHM_TOOLS_PAXCTL_VIEWS_STATUS_STATUS_HEALTH_H
 #define PAXSHM_TOOLS_PAXCTL_VIEWS_STATUS_STATUS_HEALTH_H
 
-#include <stdbool.h>
-
 #include "lib/paxshm.h"
 
 /* What can be wrong. All fields are false on a healthy host. */

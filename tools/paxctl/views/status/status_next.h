@@ -4,7 +4,6 @@
 #define PAXSHM_TOOLS_PAXCTL_VIEWS_STATUS_STATUS_NEXT_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 #include "lib/paxshm.h"
 

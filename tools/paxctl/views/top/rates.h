@@ -7,7 +7,6 @@
 #ifndef PAXSHM_TOOLS_PAXCTL_VIEWS_TOP_RATES_H
 #define PAXSHM_TOOLS_PAXCTL_VIEWS_TOP_RATES_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

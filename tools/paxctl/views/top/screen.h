@@ -8,7 +8,6 @@
 #ifndef PAXSHM_TOOLS_PAXCTL_VIEWS_TOP_SCREEN_H
 #define PAXSHM_TOOLS_PAXCTL_VIEWS_TOP_SCREEN_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/ioctl.h>

@@ -9,7 +9,6 @@
 #define PAXSHM_TOOLS_PAXCTL_VIEWS_TOP_TOP_NAMES_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdio.h>
 

@@ -12,7 +12,7 @@
 /* The largest transaction is either a step of Paxos (the whole window of a new leader), or a command that frees
  * SWEEP_FREES locks, each granted to a waiter here (256 words for the host lock, its requests and its row), and the
  * requests that it refuses (128 words each). */
-_Static_assert(UNDO_WORDS >= APPLY_UNDO_WORDS + SWEEP_FREES * 256 + TRANSACTION_REQUESTS * 128, "each command fits");
+static_assert(UNDO_WORDS >= APPLY_UNDO_WORDS + SWEEP_FREES * 256 + TRANSACTION_REQUESTS * 128, "each command fits");
 
 static uint64_t undo_words_for(const struct agent_limits *l)
 {

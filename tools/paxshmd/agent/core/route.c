@@ -13,7 +13,7 @@
 #define HOPS_UNTRUSTED 0x80u /* a flag beside the hops */
 #define FIELDS_MAX 8192u     /* the most bytes that may follow the route */
 
-_Static_assert(sizeof(struct stored_message) + 512 <= FIELDS_MAX, "a message fits, with its address");
+static_assert(sizeof(struct stored_message) + 512 <= FIELDS_MAX, "a message fits, with its address");
 
 static struct writer begin(struct agent *a, enum agent_frame_kind kind, uint8_t hops, uint16_t to, uint16_t from)
 {

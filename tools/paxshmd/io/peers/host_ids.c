@@ -8,7 +8,7 @@ bool host_ids_is_reserved(const struct host_ids *ids, uint16_t host, uint64_t no
 	return now_ns < ids->at[host].reserved_until_ns;
 }
 
-_Static_assert(!(HOSTS_MAX & (HOSTS_MAX - 1)), "no odd stride has a factor in common with HOSTS_MAX");
+static_assert(!(HOSTS_MAX & (HOSTS_MAX - 1)), "no odd stride has a factor in common with HOSTS_MAX");
 
 static bool comes_before(const struct host_ids *ids, uint16_t a, uint16_t b)
 {

@@ -18,7 +18,6 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_IO_PEERS_HOST_IDS_H
 #define PAXSHM_TOOLS_PAXSHMD_IO_PEERS_HOST_IDS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "lib/base/base.h"

@@ -24,7 +24,7 @@ struct resolver {
 	struct resolved known[CONFIG_HOSTS]; /* used by the thread alone */
 };
 
-_Static_assert(sizeof(struct resolved) <= 512, "written to a pipe as a whole or not at all");
+static_assert(sizeof(struct resolved) <= 512, "written to a pipe as a whole or not at all");
 
 static void look_up(struct resolver *r, struct resolved *known)
 {

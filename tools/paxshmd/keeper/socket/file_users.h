@@ -3,7 +3,6 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_SOCKET_FILE_USERS_H
 #define PAXSHM_TOOLS_PAXSHMD_KEEPER_SOCKET_FILE_USERS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 

@@ -18,7 +18,6 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_SOCKET_LOCK_FILE_H
 #define PAXSHM_TOOLS_PAXSHMD_KEEPER_SOCKET_LOCK_FILE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

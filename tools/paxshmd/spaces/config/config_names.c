@@ -108,14 +108,14 @@ bool config_names_explain(const struct config *c, const struct config_space *ent
 
 /* ---- the child ---- */
 
-_Static_assert(NAME_SERVICE_NO_ID == SPACE_NO_ID, "an unknown name stays unresolved");
+static_assert(NAME_SERVICE_NO_ID == SPACE_NO_ID, "an unknown name stays unresolved");
 
 static uint32_t look_up(const struct config_space *entry)
 {
 	return entry->group[0] ? name_service_gid(entry->group) : name_service_uid(space_user_name(entry->name));
 }
 
-static _Noreturn void run_child(const struct config *c, uint32_t *ids)
+[[noreturn]] static void run_child(const struct config *c, uint32_t *ids)
 {
 	compat_close_from(STDERR_FILENO + 1);
 	for (uint32_t i = 0; i < c->n_entries; i++)

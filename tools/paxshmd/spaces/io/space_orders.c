@@ -18,7 +18,7 @@
 #define VERDICT_NS NS_PER_S        /* an older verdict is ignored, because its leader has fallen silent */
 #define WRITING_NS (30 * NS_PER_S) /* how long to wait for the voters to write their ledgers */
 
-_Static_assert(SPACE_ORDER_NAME == NAME_BYTES, "the same names");
+static_assert(SPACE_ORDER_NAME == NAME_BYTES, "the same names");
 
 struct answering {
 	struct reactor *r;

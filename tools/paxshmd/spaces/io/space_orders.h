@@ -6,7 +6,6 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_SPACES_IO_SPACE_ORDERS_H
 #define PAXSHM_TOOLS_PAXSHMD_SPACES_IO_SPACE_ORDERS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct reactor;

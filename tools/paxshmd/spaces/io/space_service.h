@@ -6,7 +6,6 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_SPACES_IO_SPACE_SERVICE_H
 #define PAXSHM_TOOLS_PAXSHMD_SPACES_IO_SPACE_SERVICE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct reactor;

@@ -9,8 +9,8 @@
 
 #define FULL_FRAME_EVERY_NS (10 * NS_PER_MS) /* 3 MB/s: the site's heartbeats use the same link */
 
-_Static_assert(SPACE_RECORDS_MAX / SPACE_FRAME_RECORDS * SPACE_FRAME_MAX < 2u << 20, "half of LINK_CONGESTED");
-_Static_assert(LEDGER_PEERS <= 16, "ledger_entry.held_by has a bit for each");
+static_assert(SPACE_RECORDS_MAX / SPACE_FRAME_RECORDS * SPACE_FRAME_MAX < 2u << 20, "half of LINK_CONGESTED");
+static_assert(LEDGER_PEERS <= 16, "ledger_entry.held_by has a bit for each");
 
 /* ---- frames ---- */
 

@@ -13,8 +13,8 @@
 
 #include <syslog.h>
 
-_Static_assert(ARRAY_LEN(((struct voters_view *)0)->next) == PAXOS_VOTERS_MAX && HOSTS_MAX <= 1u << VOTERS_WAIT_SHIFT,
-	       "each list and host has room");
+static_assert(ARRAY_LEN(((struct voters_view *)0)->next) == PAXOS_VOTERS_MAX && HOSTS_MAX <= 1u << VOTERS_WAIT_SHIFT,
+	      "each list and host has room");
 
 #define ASK_BEATS 8u   /* heartbeats between two queries, while a host has not answered */
 #define TELL_BEATS 64u /* heartbeats between two announcements of the leader */
