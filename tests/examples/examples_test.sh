@@ -3,7 +3,7 @@
 # Runs the examples in docs/examples as the manual prints them, as an ordinary user's jobs on three Slurm nodes.
 # shellcheck disable=SC2016
 . tests/examples/nodes.sh
-page=docs/howto.md
+page=docs/c.md
 cp -r "$top"/docs/examples/* "$BUILD/python/paxshm" . || exit 1
 
 # Six ranks write 20 datasets each.
