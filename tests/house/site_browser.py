@@ -102,7 +102,7 @@ class Manual(unittest.TestCase):
         self.assertIn(f"paxshm {VERSION}", self.find("header")[0].text)
         links = [link.get_attribute("href") for link in self.find(".md-nav--primary a:not(.md-logo):not([href^='#'])")]
         pages = [link[len(self.origin):] for link in links]
-        self.assertEqual(pages[:3], ["index.html", "docs/jobs.html", "docs/c.html"])
+        self.assertEqual(pages[:3], ["index.html", "docs/jobs.html", "docs/howto.html"])
         self.assertGreater(pages.index("CONTRIBUTING.html"), pages.index("docs/admin.html"))
 
     def test_three_rules_are_one_list(self) -> None:
@@ -148,7 +148,7 @@ class Manual(unittest.TestCase):
     def test_menu_on_a_phone(self) -> None:
         self.open("index.html", PHONE_PX)
         self.tap("header label[for=__drawer]")
-        self.tap(".md-nav--primary label.md-nav__link", "Start here")
+        self.tap(".md-nav--primary label.md-nav__link", "For authors of job scripts")
         self.tap(".md-nav--primary a[href='docs/jobs.html']")
         self.wait("the page on jobs", lambda: self.browser.current_url.endswith("docs/jobs.html"))
         self.assertLessEqual(self.browser.execute_script("return document.documentElement.scrollWidth"), PHONE_PX)
