@@ -11,6 +11,7 @@
 #include "lib/job/batch_job.h"
 #include "tools/common/hostlist.h"
 #include "tools/paxctl/common/escape.h"
+#include "tools/paxctl/job/host_table.h"
 
 #define SPACE " \t\r\n\f\v"
 #define BYTE_ORDER_MARK "\xef\xbb\xbf"
@@ -51,6 +52,11 @@ static bool add_name(struct hosts *h, const char *name)
 	return true;
 }
 
+static bool is_count(const char *word)
+{
+	return word[0] && !word[strspn(word, "0123456789")];
+}
+
 static bool add_word(struct hosts *h, char *word)
 {
 	const char *why;
@@ -58,7 +64,7 @@ static bool add_word(struct hosts *h, char *word)
 	word += strspn(word, ",");
 	for (size_t len = strlen(word); len && word[len - 1] == ','; len--)
 		word[len - 1] = '\0';
-	if (!word[strspn(word, "0123456789")] || word[strcspn(word, ":,=")] == '=')
+	if (!word[0] || is_count(word) || word[strcspn(word, ":,=")] == '=')
 		return true;
 
 	int count = hostlist_count(word, &why);
@@ -71,7 +77,7 @@ static bool add_word(struct hosts *h, char *word)
 		char *colon = strchr(name, ':');
 		if (colon && colon > name && colon[1] >= '0' && colon[1] <= '9')
 			*colon = '\0';
-		if (!add_name(h, name))
+		if (!is_count(name) && !add_name(h, name))
 			return false;
 	}
 	return true;
@@ -87,13 +93,19 @@ static void cut_off_queue(char *line)
 		line[host_end] = '\0';
 }
 
+static char *skip_byte_order_mark(char *text)
+{
+	if (strncmp(text, BYTE_ORDER_MARK, strlen(BYTE_ORDER_MARK)) == 0)
+		return text + strlen(BYTE_ORDER_MARK);
+	return text;
+}
+
 /* Adds the hosts that `text` names. It modifies `text`. */
 static bool add_text(struct hosts *h, char *text)
 {
 	char *lines, *words;
 
-	if (strncmp(text, BYTE_ORDER_MARK, strlen(BYTE_ORDER_MARK)) == 0)
-		text += strlen(BYTE_ORDER_MARK);
+	text = skip_byte_order_mark(text);
 	for (char *line = strtok_r(text, "\r\n", &lines); line; line = strtok_r(NULL, "\r\n", &lines)) {
 		line[strcspn(line, "#")] = '\0';
 		cut_off_queue(line);
@@ -119,7 +131,20 @@ bool hosts_parse(struct hosts *h, const char *text)
 	return hosts_add(h, text);
 }
 
-bool hosts_read(struct hosts *h, const char *path)
+/* Parses lines that a user has saved. Unlike those of a batch system, they may begin with a header line. */
+static bool parse_users_lines(struct hosts *h, const char *text)
+{
+	char *copy = strdup(text);
+
+	if (!copy)
+		return refuse(h, "%m");
+	bool ok = host_table_keep_hosts(skip_byte_order_mark(copy), h->error, sizeof(h->error)) && hosts_parse(h, copy);
+
+	free(copy);
+	return ok;
+}
+
+static bool read_file(struct hosts *h, const char *path, bool (*parse)(struct hosts *h, const char *text))
 {
 	FILE *file = fopen(path, "re");
 	char *text = NULL;
@@ -134,10 +159,15 @@ bool hosts_read(struct hosts *h, const char *path)
 	else if (len > 0 && !text[len - 1])
 		ok = refuse(h, "the host file is not plain text; save it as ASCII or UTF-8");
 	else
-		ok = hosts_parse(h, len > 0 ? text : "");
+		ok = parse(h, len > 0 ? text : "");
 	free(text);
 	fclose(file);
 	return ok;
+}
+
+bool hosts_read(struct hosts *h, const char *path)
+{
+	return read_file(h, path, hosts_parse);
 }
 
 bool hosts_from_argument(struct hosts *h, const char *argument)
@@ -145,7 +175,11 @@ bool hosts_from_argument(struct hosts *h, const char *argument)
 	struct stat st;
 	bool is_file = strchr(argument, '/') || (stat(argument, &st) == 0 && S_ISREG(st.st_mode));
 
-	return is_file ? hosts_read(h, argument) : hosts_parse(h, argument);
+	if (is_file)
+		return read_file(h, argument, parse_users_lines);
+	if (strchr(argument, '\n')) /* as in --hosts "$(sinfo -o %N)" */
+		return parse_users_lines(h, argument);
+	return hosts_parse(h, argument);
 }
 
 bool hosts_has(const struct hosts *h, const char *name)

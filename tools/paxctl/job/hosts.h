@@ -23,7 +23,8 @@ struct hosts {
 /* Each of these replaces the names. It returns true if there is at least one name; otherwise `error` has the reason. */
 bool hosts_parse(struct hosts *h, const char *text);
 bool hosts_read(struct hosts *h, const char *path);
-/* The argument of --hosts: a file if it has a slash or if there is such a file, else a list. */
+/* The argument of --hosts: a file if it has a slash or if there is such a file, else a list. Only this
+ * function accepts a header line (host_table.h). */
 bool hosts_from_argument(struct hosts *h, const char *argument);
 
 /* As hosts_parse(), but keeps the names that are there. */

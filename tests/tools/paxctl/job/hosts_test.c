@@ -69,6 +69,57 @@ Test(hosts, reads_a_file_as_an_editor_saves_it)
 	expect_names("a b c");
 }
 
+static void expect_of_file(const char *text, const char *names)
+{
+	cr_assert(read_bytes(text, strlen(text)), "%s: %s", text, h.error);
+	expect_names(names);
+}
+
+static void expect_refusal_of_file(const char *text, const char *why)
+{
+	cr_assert_not(read_bytes(text, strlen(text)), "%s", text);
+	cr_expect(strstr(h.error, why), "%s: %s", text, h.error);
+}
+
+Test(hosts, a_header_line_is_not_a_host)
+{
+	expect_of_file("hostname\na\nb\n", "a b");
+	expect_of_file("\xef\xbb\xbf\"Hostname\"\r\n\"a\"\r\n\"b\"\r\n", "a b");
+	expect_of_file("# rack 1\n\nHOSTNAMES \na\nHOSTNAMES\nb\n", "a b");
+	expect_of_file("NODELIST\nlogin,n[1-2]\n", "login n1 n2");
+	cr_assert(hosts_from_argument(&h, "NODELIST\nn[1-2]"), "%s", h.error);
+	expect_names("n1 n2");
+	expect_refusal_of_file("NODELIST\n", "no host is named");
+}
+
+Test(hosts, only_the_first_column_of_a_table_has_hosts)
+{
+	expect_of_file("host,slots\na,4\n,\nb,8\n", "a b");
+	expect_of_file("Node; CPUs; Comment\na; 4; one of the old nodes\n\"b,c\";8;\n", "a b c");
+	expect_of_file("hostname,address\nn[1,3],10.0.0.1 # spare\n", "n1 n3");
+	expect_of_file("host\tstate\na\tidle\n\tb\tidle\n", "a b");
+	expect_of_file("NODELIST NODES PARTITION STATE\n a,n[1-2] 3 debug* idle\n", "a n1 n2");
+	expect_of_file("a,4\nb,8\n", "a b");
+}
+
+Test(hosts, refuses_a_table_whose_hosts_are_elsewhere)
+{
+	expect_refusal_of_file("PARTITION STATE NODELIST\ndebug idle n1\n", "heading \"NODELIST\"");
+	expect_refusal_of_file("id,host\n1,a\n", "heading \"host\"");
+	expect_refusal_of_file("Our cluster\nhostname\na\n", "heading \"hostname\"");
+}
+
+Test(hosts, a_host_that_is_named_like_a_heading_is_not_dropped)
+{
+	expect_refusal_of_file("node\nb\n", "\"node:1\" for a host");
+	expect_refusal_of_file("nodes n1 n2\nn3\n", "what may be a host");
+	expect_of_file("node:1\nb\n", "node b");
+	expect_of_file("node slots=4\nb\n", "node b");
+	expect_of_file("a\nnode\nb\n", "a node b");
+	expect_of_file("node\n", "node");
+	expect("node\nhostname\n", "node hostname"); /* A batch system writes no header line. */
+}
+
 Test(hosts, refuses_a_file_without_names)
 {
 	cr_expect_not(read_bytes("", 0));
