@@ -105,12 +105,12 @@ _paxctl() {
 		--space=*) _paxctl_spaces "${agent[@]}" | sed "s/^/$option/" ;;
 		--socket=*) compgen -f -- "${current#"$option"}" | sed "s/^/$option/" ;;
 		--cluster=* | --job=*) ;;
-		-*) paxctl ${command:+"$command"} --help 2>/dev/null | sed -nE 's/^ +(-., )*(--[a-z-]+=?).*/\2/p' ;;
+		-*) paxctl help "${command:-all}" 2>/dev/null | sed -nE 's/^ +(-., )*(--[a-z-]+=?).*/\2/p' ;;
 		*)
 			if [[ $command ]]; then
 				_paxctl_arguments "$command" "${agent[@]}"
 			else
-				paxctl --help | sed -nE 's/^  ([a-z]+) .*/\1/p'
+				paxctl help all | sed -nE 's/^  ([a-z]+) .*/\1/p'
 			fi
 			;;
 		esac

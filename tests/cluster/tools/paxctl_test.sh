@@ -281,6 +281,13 @@ test_refuses_wrong_usage() {
 			paxctl $topic --help | cmp -s - out || fail "paxctl $words prints: $(cat out)"
 		done
 	done
+	status 'the short help' 0 paxctl help
+	[ "$(wc -l <out)" -lt 24 ] && [ "$(wc -L <out)" -le 80 ] || fail "the help does not fit a screen: $(cat out)"
+	grep -q 'paxctl help all' out || fail 'the short help does not lead to the rest'
+	status 'no command' 64 paxctl
+	paxctl help | cmp -s - err || fail "paxctl alone prints: $(cat err)"
+	status 'the full help' 0 paxctl help all
+	grep -q '^  confirm-loss ' out && grep -q -e --socket out || fail "the full help is: $(cat out)"
 	status 'help on help' 0 paxctl help help
 	status 'help on an unknown command' 64 paxctl help nothing
 	status '-h among other arguments' 64 paxctl exec -h host2 -- true
