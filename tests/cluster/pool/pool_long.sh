@@ -44,7 +44,7 @@ test_ids_are_used_again() {
 }
 
 # Succeeds if this job is the pool's only member besides paxctl serve.
-is_only_job() { [ "$(inside "$1" paxctl status | grep -c ' observer  ')" = 2 ]; }
+is_only_job() { [ "$(inside "$1" paxctl status --all | grep -c ' observer  ')" = 2 ]; }
 
 # Jobs that hold a lock are killed, or lose their network. Each of these happens to more jobs than there are ids.
 test_ids_of_jobs_that_vanish_are_used_again() {

@@ -335,8 +335,8 @@ test_jobs_share_locks_and_know_each_other_by_name() {
 	name=$(inside second paxctl status | sed -n 's/^host *\([^ ]*\) .*/\1/p')
 	case $name in n1+[0-9]*) ;; *) fail "the second job on n1 is called $name" ;; esac
 	on h2 paxctl job --join names -- paxctl ls | grep -qF "$name" || fail "a later job does not see who holds the lock"
-	lists_three() { [ "$(inside first paxctl status | grep -cE '^(n1|n1\+[0-9]+|n2) +[0-9]+ +observer')" = 3 ]; }
-	eventually lists_three || fail "the hosts of a job: $(inside first paxctl status)"
+	lists_three() { [ "$(inside first paxctl status --all | grep -cE '^(n1|n1\+[0-9]+|n2) +[0-9]+ +observer')" = 3 ]; }
+	eventually lists_three || fail "the hosts of a job: $(inside first paxctl status --all)"
 	PAXSHM_SOCKET=$(cat "$work/first/socket") paxctl recv -w 25 >"$work/received" &
 	receiver=$!
 	until_true "a message reaches pid:n1" inside third paxctl send "pid:n1/$receiver" hello

@@ -113,6 +113,8 @@ test_a_suspended_holder_is_named_with_the_remedy() {
 	silence='job 83 on n1 is suspended .*; resume or cancel it'
 	for key in k permit; do names_holder 0 why $key && names_holder 0 holder $key; done
 	names_holder 0 ls
+	names_holder 0 status
+	shows '^  holds: job 83$' ls || fail "ls lacks the suspended job: $(on_login paxctl ls)"
 	names_holder 1 lock -w 0.5 k -- true
 	names_holder 1 lock -w 0.5 -j 2 permit -- true
 	kill_job suspended.83
@@ -160,6 +162,23 @@ test_a_voter_that_does_not_answer_is_told() {
 	inside only paxctl lock k -- true 2>"$here/1" &
 	inside only paxctl lock local -- true 2>"$here/2" & # waits at the gate, without the agent
 	for id in 1 2; do tells $id "waiting for the pool's voter to respond .*"; done
+}
+
+test_status_shows_the_jobs_of_a_pool() {
+	start_pool login jobs
+	shows '^No job uses the pool now' status || fail "an idle pool has the status: $(on_login paxctl status)"
+	hold 71 as_job n1 71 paxctl lock k -- paxctl lock -s shared
+	hold 72 as_job n1 72 paxctl lock -s shared
+	submit n2 73 paxctl lock k -- true
+	for row in '71  *n1  *2  *0' '72  *n1  *1  *0' '73  *n2  *0  *1'; do
+		until_true "status has the row $row" shows "^$row\$" status
+	done
+	for word in era ballot gates incarnation; do
+		! shows "\\<$word\\>" status || fail "status shows the word $word"
+		shows "\\<$word\\>" status --all || fail "status --all lacks the word $word"
+	done
+	! has_json || shows '"ballot"' status --json || fail 'the JSON lacks a field'
+	let_go 71 && let_go 72
 }
 
 test_a_job_can_be_inspected() {

@@ -39,6 +39,8 @@ const char *health_text(const struct health *h)
 		return "WARNING: locks work, but another space is not settled";
 	if (h->space_absent)
 		return "OK: every voter is connected and has a vote; this space does not exist yet";
+	if (h->is_pool)
+		return "OK: locks work";
 	return "OK: locks work, and every voter is connected and has a vote";
 }
 
@@ -76,6 +78,7 @@ void print_health(paxshm_session *s, const struct paxshm_status *st, const char 
 		.config_not_in_force = config_obstacle(s, (char[CONFIG_TEXT]){ 0 }) != NULL,
 		.space_unsettled = space_unsettled,
 		.space_absent = space_is_absent(st),
+		.is_pool = cluster_kind(st->cluster) == CLUSTER_OF_POOL,
 	};
 
 	h.unlike_voters = h.voters_change && next.reason == PAXSHM_NEXT_ALONE;
@@ -83,7 +86,7 @@ void print_health(paxshm_session *s, const struct paxshm_status *st, const char 
 		h.voter_down |= is_voter(&host) && !host.linked;
 		h.voter_without_vote |= host.role == PAXSHM_ROLE_VOTELESS;
 	}
-	if (cluster_kind(st->cluster) == CLUSTER_OF_POOL)
+	if (h.is_pool)
 		print_pool(st->cluster, health_text(&h));
 	print("health    %s\n", health_text(&h));
 }

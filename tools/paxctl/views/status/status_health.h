@@ -11,6 +11,7 @@ struct health {
 	bool cannot_write, partly_full, config_not_in_force, unlike_voters;
 	bool voter_down, voter_without_vote, no_era_file, voters_change, space_unsettled;
 	bool space_absent; /* not a fault, but there is no evidence that locks work */
+	bool is_pool;      /* not a fault either: a pool looks after its own voter */
 };
 
 /* "OK: ...", "WARNING: ..." or "FAILED: ...", for the most serious problem. A static string. */
