@@ -98,14 +98,12 @@ static bool node_is_known(const struct paxshm_host *host)
 	return strcmp(host->name, placeholder) != 0;
 }
 
-/* The table omits the voter, the agent that only serves this command, and idle hosts of which nothing is known. */
+/* The table omits the voter, and idle agents that belong to no batch job, such as a server's or this command's. */
 static bool is_worth_a_row(const struct row *row)
 {
 	if (row->holds || row->waits)
 		return true;
-	if (is_voter(&row->host->info))
-		return false;
-	return row->job.id[0] || (row->host->state != HOST_IS_HERE && node_is_known(&row->host->info));
+	return row->job.id[0] && !is_voter(&row->host->info);
 }
 
 /* Moves the rows to show to the front, and returns their number. The hosts come in the order of their ids, so no row is
