@@ -71,6 +71,14 @@ static inline uint64_t guard_now_ms(void)
 	return clock_ns(CLOCK_MONOTONIC) / NS_PER_MS;
 }
 
+/* Returns the time that is left until `at_ms`, or 0 if that has passed. */
+static inline uint64_t guard_ms_until(uint64_t at_ms)
+{
+	uint64_t now_ms = guard_now_ms();
+
+	return at_ms - MIN(at_ms, now_ms);
+}
+
 /* Records a reason to end the command. supervision_look() acts on it as soon as the command is not paused. */
 static inline void guard_end(struct guard *g, enum end_reason reason)
 {
