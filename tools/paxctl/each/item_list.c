@@ -50,6 +50,21 @@ static bool item_is(const struct reading *r, const char *bytes)
 	return r->list->len - r->start == strlen(bytes) && memcmp(r->list->text + r->start, bytes, strlen(bytes)) == 0;
 }
 
+/* Empty items are skipped, and so are lines that have only blanks and tabs. */
+static bool is_blank(const struct reading *r, const char *item)
+{
+	if (!r->has_nuls)
+		item += strspn(item, " \t");
+	return *item == '\0';
+}
+
+static bool ends_item(const struct reading *r, char byte)
+{
+	if (r->has_nuls)
+		return byte == '\0';
+	return byte == '\n' || byte == '\r';
+}
+
 static int end_item(struct reading *r)
 {
 	struct item_list *list = r->list;
@@ -59,7 +74,7 @@ static int end_item(struct reading *r)
 		return status;
 	const char *item = list->text + r->start;
 
-	if (!item[r->has_nuls ? 0 : strspn(item, " \t")]) {
+	if (is_blank(r, item)) {
 		list->len = r->start;
 		return 0;
 	}
@@ -73,7 +88,7 @@ static int end_item(struct reading *r)
 /* Any line may begin with a byte order mark, because cat(1) may have joined several files. */
 static int take_byte(struct reading *r, char byte)
 {
-	if (r->has_nuls ? byte == '\0' : byte == '\n' || byte == '\r')
+	if (ends_item(r, byte))
 		return end_item(r);
 	if (byte == '\0')
 		return refuse(r, "this list has NUL bytes: add -0 if they end its items; if it is UTF-16, " USE_UTF8);
@@ -137,9 +152,11 @@ int item_list_read(struct item_list *ret, const char *name, bool has_nuls)
 
 	if (!is_input)
 		fclose(file);
-	if (status == 0 && !ret->n_items)
+	if (status)
+		return status;
+	if (!ret->n_items)
 		print_error("paxctl: %s: warning: the list is empty\n", r.name);
-	return status ? status : index_items(ret, r.name);
+	return index_items(ret, r.name);
 }
 
 void item_list_release(struct item_list *list)

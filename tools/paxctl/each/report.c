@@ -11,7 +11,8 @@
 
 /* ---- without a command ---- */
 
-/* Until a session is attached, this needs no lock service. */
+/* Returns whether any piece has been begun, and so may be running. This reads only files, because no session is
+ * attached yet, so a report on finished work needs no agent. */
 static bool may_any_be_running(paxshm_each *each)
 {
 	struct paxshm_piece piece = PAXSHM_INIT(piece);
@@ -22,7 +23,7 @@ static bool may_any_be_running(paxshm_each *each)
 	return false;
 }
 
-/* A program gets the item as it is, so that it can make a new list. */
+/* A person gets the item with escapes. A program gets it unchanged, so that it can make a new list. */
 static void print_state(const struct paxshm_piece *piece, bool is_for_person, bool ends_with_nul)
 {
 	static const char *const names[] = { [PAXSHM_PIECE_RUNNING] = "running",

@@ -51,13 +51,15 @@ static bool fill_words(struct slot *slot, const struct paxshm_piece *piece)
 
 	for (size_t i = 0; patterns[i]; i++) {
 		free(words[i]);
-		if (!(words[i] = each_field_fill_new(patterns[i], piece->item, piece->number)))
+		words[i] = each_field_fill_new(patterns[i], piece->item, piece->number);
+		if (!words[i])
 			return false;
 	}
 	return true;
 }
 
-/* Returns false without memory. */
+/* Puts the piece's item into the command's words, or into the variables of its shell line. Returns false if memory runs
+ * out. */
 static bool prepare_command(struct slot *slot, const struct paxshm_piece *piece)
 {
 	if (!slot->options->is_shell_line)
@@ -89,7 +91,8 @@ static bool is_signalled(struct slot *slot, struct once_outcome outcome)
 	return foreground_cut_short(f) || signals_has_sigterm();
 }
 
-/* Returns whether no item is to blame that the program has not started. */
+/* Returns whether the program cannot be started for any item. An item is to blame instead if it makes the arguments too
+ * long, or if it is part of the program's name. */
 static bool lacks_program(const struct slot *slot, struct once_outcome outcome)
 {
 	return outcome.exec_error && outcome.exec_error != -E2BIG && !each_field_find(slot->options->lock.argv[0]);
@@ -102,7 +105,9 @@ static uint32_t judge_failure(int status, const char *item)
 			    strsignal(WTERMSIG(status)));
 	else
 		print_error("paxctl: %s: the command has failed with status %d\n", item, WEXITSTATUS(status));
-	return has_died_of(status, SIGKILL) || has_died_of(status, SIGTERM) ? PAXSHM_PIECE_KILLED : PAXSHM_PIECE_FAILED;
+	if (has_died_of(status, SIGKILL) || has_died_of(status, SIGTERM))
+		return PAXSHM_PIECE_KILLED;
+	return PAXSHM_PIECE_FAILED;
 }
 
 /* Returns how the attempt counts. */
@@ -135,11 +140,13 @@ static void run_piece(struct slot *slot, const struct paxshm_piece *piece)
 	}
 	struct once_outcome outcome =
 		once_command_run(&slot->run, &slot->lock, paxshm_each_once(each), paxshm_each_grant(each));
-	bool must_end = is_signalled(slot, outcome), cannot_start = lacks_program(slot, outcome);
+	bool must_end = is_signalled(slot, outcome);
+	bool cannot_start = lacks_program(slot, outcome);
+	bool stops = must_end || cannot_start;
 
-	if (must_end || cannot_start)
+	if (stops)
 		paxshm_each_stop(each);
-	if (paxshm_each_record(each, judge(slot, outcome, must_end || cannot_start, piece->item)) < 0)
+	if (paxshm_each_record(each, judge(slot, outcome, stops, piece->item)) < 0)
 		end(slot, EXIT_OS);
 	if (must_end)
 		end(slot, EXIT_OS);
@@ -179,5 +186,8 @@ void slot_main(paxshm_each *each, struct each_options *options, atomic_flag *has
 	while ((rc = paxshm_each_next(each, 0, &piece)) == 1)
 		run_piece(&slot, &piece);
 	slot.run.status = 0;
-	end(&slot, report_end(each, options, rc, rc != 0 && !atomic_flag_test_and_set(has_explained)));
+	/* Of the worker's slots, only the first that fails prints the reason. */
+	bool explains = rc != 0 && !atomic_flag_test_and_set(has_explained);
+
+	end(&slot, report_end(each, options, rc, explains));
 }

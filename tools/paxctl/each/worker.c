@@ -35,21 +35,27 @@ static bool is_warning(int sig)
 	return sig == SIGUSR1 || sig == SIGUSR2 || sig == SIGXCPU;
 }
 
+static bool is_not_ignored(int sig)
+{
+	struct sigaction action;
+
+	return sigaction(sig, nullptr, &action) == 0 && action.sa_handler != SIG_IGN;
+}
+
 static void block_signals(struct worker *w)
 {
 	static const int stopping[] = { SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGALRM, SIGUSR1, SIGUSR2, SIGXCPU };
-	struct sigaction action;
 
 	sigemptyset(&w->awaited);
 	sigaddset(&w->awaited, SIGCHLD);
 	for (size_t i = 0; i < ARRAY_LEN(stopping); i++)
-		if (is_warning(stopping[i]) ||
-		    (sigaction(stopping[i], nullptr, &action) == 0 && action.sa_handler != SIG_IGN))
+		if (is_warning(stopping[i]) || is_not_ignored(stopping[i]))
 			sigaddset(&w->awaited, stopping[i]);
 	sigprocmask(SIG_BLOCK, &w->awaited, &w->mask);
 }
 
-/* The terminal has sent Ctrl-C to the slots, too. */
+/* Stops the worker after a signal, and passes that on to the slots. Ctrl-C and Ctrl-\ are not passed on, because the
+ * terminal has sent them to the slots, too. */
 static void stop(struct worker *w, const siginfo_t *info)
 {
 	int sig = info->si_signo;
@@ -84,7 +90,7 @@ static void start_slots(struct worker *w, struct each_options *options, atomic_f
 	}
 }
 
-/* Other children, such as the pool's agent, are not this module's. */
+/* Each slot is reaped by its pid, because this process may have other children, such as the pool's agent. */
 static void reap_slots(struct worker *w)
 {
 	int status;

@@ -12,13 +12,13 @@
 void enclosing_export(const struct locked_command *h)
 {
 	struct paxshm_status status = PAXSHM_INIT(status);
-	const char *outer = getenv(ENCLOSING_VARIABLE);
-	size_t cap = (outer ? strlen(outer) : 0) + sizeof(status.cluster) + 1 + h->n_locks * ENCLOSING_ITEM_BYTES;
+	const char *outer = getenv(ENCLOSING_VARIABLE) ?: "";
+	size_t cap = strlen(outer) + sizeof(status.cluster) + 1 + h->n_locks * ENCLOSING_ITEM_BYTES;
 	char *text = malloc(cap);
 
 	if (!text)
 		return;
-	size_t len = (size_t)snprintf(text, cap, "%s", outer ? outer : "");
+	size_t len = (size_t)snprintf(text, cap, "%s", outer);
 
 	if (paxshm_status(h->s, 0, &status) == 0 && cluster_kind(status.cluster) == CLUSTER_OF_JOB &&
 	    !strstr(text, status.cluster))
@@ -46,7 +46,9 @@ static bool has_guard_above(void)
 	return false;
 }
 
-/* The variable alone is no proof, because a submitted job inherits it. Readers cannot be told apart by their tokens. */
+/* Returns whether the lock is still held under this token. That the variable lists it is no proof, because a submitted
+ * job inherits the variable. Shared holders cannot be told apart by their tokens, so for a shared lock it is enough
+ * that a guard is among this process's ancestors. */
 static bool is_held_with_token(paxshm_session *s, const char *key, uint64_t token)
 {
 	struct paxshm_lock_info info = PAXSHM_INIT(info);
@@ -65,8 +67,11 @@ bool enclosing_holds_around_job(paxshm_session *job, paxshm_session *files, cons
 
 	if (!at || paxshm_status(job, 0, &status) < 0)
 		return false;
-	const char *inside_job = strstr(at, status.cluster) ?: at + strlen(at);
+	/* The locks that precede the job's name in the list were acquired before the job began. */
+	const char *inside_job = strstr(at, status.cluster);
 
+	if (!inside_job)
+		inside_job = at + strlen(at);
 	while (enclosing_next(&at, &hash, &token) && at <= inside_job)
 		if (hash == wanted && is_held_with_token(files, key, token))
 			return true;

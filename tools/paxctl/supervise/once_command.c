@@ -126,10 +126,11 @@ static enum once_command_result end_work(struct lock_run *r, bool has_succeeded)
 			held->key, LINGER_S);
 	foreground_flush(&r->foreground);
 	const char *stopped_by = stopping_signal(&r->foreground); /* a later signal cannot have reached the command */
-	enum once_ending if_not_done = end_lingering(r, has_succeeded) ? ONCE_ABANDONED : ONCE_FAILED;
+	bool was_cut_short = end_lingering(r, has_succeeded);
+	enum once_ending if_not_done = ONCE_FAILED;
 
 	/* The output of a command that has exited with 0 stays in place, so that the user can still accept it. */
-	if (has_succeeded && stopped_by)
+	if (was_cut_short || (has_succeeded && stopped_by))
 		if_not_done = ONCE_ABANDONED;
 	/* No command runs now, so the guard has no deadline and may block. The job may be suspended meanwhile. */
 	if (has_succeeded && !stopped_by) {
@@ -143,7 +144,9 @@ static enum once_command_result end_work(struct lock_run *r, bool has_succeeded)
 	if (has_succeeded && !held->lost) /* The work has ended under the lock, so a later loss does not matter. */
 		return mark_as_done(r->once, stopped_by, if_not_done);
 	(void)paxshm_once_conclude(r->once, if_not_done);
-	return held->lost || held->guard.end.reason ? ONCE_COMMAND_LOST : ONCE_COMMAND_FAILED;
+	if (held->lost || held->guard.end.reason)
+		return ONCE_COMMAND_LOST;
+	return ONCE_COMMAND_FAILED;
 }
 
 /* Ties the lock to a new child. The locks of earlier commands must not pile up in the environment, and the daemons that

@@ -24,7 +24,9 @@ static bool names_file(const char *key)
 	return fnmatch("@(./*|../*|*.lock)", key, FNM_EXTMATCH) == 0 || access(key, F_OK) == 0;
 }
 
-/* Of two users who update a file, at least one does not own it, and so is refused. */
+/* Returns whether the key names another user's file that this user may write. If two users update a file under a plain
+ * key, their locks do not exclude each other. At least one of them does not own the file, and this test refuses that
+ * one. */
 static bool is_file_of_colleague(const char *key)
 {
 	struct stat st;
@@ -32,7 +34,8 @@ static bool is_file_of_colleague(const char *key)
 	return stat(key, &st) == 0 && st.st_uid != geteuid() && access(key, W_OK) == 0;
 }
 
-/* In `paxctl lock backup -- ./backup`, the key names the work, and no data. */
+/* Returns whether the key is the command's name, as in `paxctl lock backup -- ./backup`. Such a key stands for the
+ * work, and not for a file with data. */
 static bool names_command(const struct lock_options *options, const char *key)
 {
 	return options->argv && options->argv[0] && strcmp(basename(options->argv[0]), key) == 0;
@@ -75,6 +78,35 @@ static int name_file_twin(const char *key, struct twin *twin)
 	return paxshm_file_key(path, twin->key);
 }
 
+/* Makes the handle of a key's twin, in the session with which the job `s` locks files. Returns an exit status. */
+static int open_twin(paxshm_session *s, struct lock_options *options, const char *key, const char *text,
+		     struct twin *ret)
+{
+	int rc = paxshm_files_session(s, &options->how.deadline_ns, &ret->s);
+
+	if (rc < 0) {
+		print_error("paxctl: %s: this key names a file: %s%s\n", text, rc == -ETIMEDOUT ? "timed out: " : "",
+			    open_error_text(rc));
+		return EXIT_NO_AGENT;
+	}
+	bool has_home = ret->s != s;
+	bool excludes_only_this_user = !has_home || is_of_pool(ret->s);
+
+	if (excludes_only_this_user && is_file_of_colleague(key))
+		return refuse(text);
+	if (has_home) {
+		name_plain_twin(s, key, ret);
+	} else {
+		rc = name_file_twin(key, ret);
+		if (rc < 0)
+			return fail(text, rc);
+	}
+	rc = paxshm_lock_ref(ret->s, ret->key, strlen(ret->key), &ret->handle);
+	if (rc < 0)
+		return fail_for_room(ret->s, text, rc);
+	return 0;
+}
+
 int plain_key_prepare(paxshm_session *s, struct lock_options *options, unsigned i, struct twin *ret)
 {
 	const char *key = lock_options_key(options, i);
@@ -85,25 +117,12 @@ int plain_key_prepare(paxshm_session *s, struct lock_options *options, unsigned 
 	if (i < options->permits || key_is_of_file(key, strlen(key)) || names_command(options, key))
 		return 0;
 	escape_key(key, strlen(key), text);
-	if (!is_of_job(s))
-		return is_of_pool(s) && is_file_of_colleague(key) ? refuse(text) : 0;
+	if (!is_of_job(s)) {
+		if (is_of_pool(s) && is_file_of_colleague(key))
+			return refuse(text);
+		return 0;
+	}
 	if (!names_file(key) || job_is_private(s))
 		return 0;
-	int rc = paxshm_files_session(s, &options->how.deadline_ns, &ret->s);
-
-	if (rc < 0) {
-		print_error("paxctl: %s: this key names a file: %s%s\n", text, rc == -ETIMEDOUT ? "timed out: " : "",
-			    open_error_text(rc));
-		return EXIT_NO_AGENT;
-	}
-	bool has_home = ret->s != s;
-
-	if ((!has_home || is_of_pool(ret->s)) && is_file_of_colleague(key))
-		return refuse(text);
-	if (has_home)
-		name_plain_twin(s, key, ret);
-	else if ((rc = name_file_twin(key, ret)) < 0)
-		return fail(text, rc);
-	rc = paxshm_lock_ref(ret->s, ret->key, strlen(ret->key), &ret->handle);
-	return rc < 0 ? fail_for_room(ret->s, text, rc) : 0;
+	return open_twin(s, options, key, text, ret);
 }

@@ -9,7 +9,7 @@
  * The command does not learn of a twin's PAXSHM_OWNER_DIED. So a twin is released with paxshm_lock_undo(), which keeps
  * that flag for the next holder outside the job.
  *
- * Used by: lock_run.c and watcher.c.
+ * Used by: lock_run.c and watcher_lock.c.
  */
 #ifndef PAXSHM_TOOLS_PAXCTL_SUPERVISE_PLAIN_KEY_H
 #define PAXSHM_TOOLS_PAXCTL_SUPERVISE_PLAIN_KEY_H

@@ -18,22 +18,30 @@ static struct paused_list paused; /* static, so that its pages stay untouched wi
 static struct paused_list doomed;
 static enum launcher_fate doomed_launchers = LAUNCHERS_ARE_TOLD;
 
-static void signal_command(const struct supervision *s, int sig)
+/* Signals a command that is no child of this process. SIGKILL also reaches the descendants that it has had since the
+ * loss of its lease became certain. */
+static void signal_watched(const struct supervision *s, int sig)
 {
-	if (s->watched && s->g->end.denied & END_MAY_PAUSE) {
+	if (s->g->end.denied & END_MAY_PAUSE) {
 		struct process_root tree = *s->watched;
 
-		tree.runs_on = true;
+		tree.runs_on = true; /* The processes are only listed, and not stopped. */
 		process_pause(&doomed, &tree);
 	}
-	if (s->watched && sig == SIGTERM && launcher_is(s->watched->pid))
+	if (sig == SIGTERM && launcher_is(s->watched->pid))
 		doomed_launchers = LAUNCHERS_ARE_KILLED;
 	if (sig == SIGKILL)
 		process_kill_paused(&doomed, doomed_launchers);
-	if (s->watched && s->c->pid == FIRST_PROCESS && sig == SIGKILL)
+	if (sig == SIGKILL && s->c->pid == FIRST_PROCESS)
 		first_process_signal(sig);
-	else if (s->watched)
+	else
 		compat_pidfd_signal(s->c->pidfd, s->c->pid, sig);
+}
+
+static void signal_command(const struct supervision *s, int sig)
+{
+	if (s->watched)
+		signal_watched(s, sig);
 	else if (s->c->pid > 0)
 		kill(s->c->pid, sig);
 }
@@ -63,7 +71,11 @@ static enum end_reason reason_of_deadline(const struct supervision *s, uint64_t 
 {
 	bool has_passed_unseen = now >= s->end && (was_paused || s->suspension.excused_ms > s->end);
 
-	return *s->g->stall.cause ? END_STALLED : has_passed_unseen ? END_LOST_IN_PAUSE : END_CUT_OFF;
+	if (*s->g->stall.cause)
+		return END_STALLED;
+	if (has_passed_unseen)
+		return END_LOST_IN_PAUSE;
+	return END_CUT_OFF;
 }
 
 /* Does what the reasons of guard_end() demand: it sets the time of SIGKILL, and sends SIGTERM once. */
@@ -73,10 +85,12 @@ static void terminate(struct supervision *s, uint64_t now)
 	bool was_told = s->is_told;
 
 	s->is_told = true;
-	if (denied & END_AWAITS_LAUNCHER)
-		kill_by(s, denied & END_HAS_GRACE ? now : MIN(s->end, now + MAX(s->g->grace_ms, s->g->stop_grace_ms)));
-	else
+	if (!(denied & END_AWAITS_LAUNCHER))
 		begin_grace(s, now);
+	else if (denied & END_HAS_GRACE)
+		kill_by(s, now);
+	else
+		kill_by(s, MIN(s->end, now + MAX(s->g->grace_ms, s->g->stop_grace_ms)));
 	if (was_told || s->c->pid <= 0 || now >= MIN(s->end, s->kill_at))
 		return;
 	signal_command(s, SIGTERM);
@@ -85,6 +99,14 @@ static void terminate(struct supervision *s, uint64_t now)
 }
 
 /* ---- pausing ---- */
+
+/* Returns whether the deadline is near because the job was or is suspended, so that a renewal may soon follow. */
+static bool awaits_renewal_after_suspension(struct supervision *s)
+{
+	if (suspension_patience_is_over(&s->suspension))
+		return false;
+	return s->is_paused || suspension_excuses(&s->suspension) || s->is_stopped(s);
+}
 
 /* Returns whether the process tree must be paused, and not terminated, because the deadline is near. A command
  * that was sent SIGTERM before a stall gets its grace time instead. `stall.pauses` records that a stall is the cause,
@@ -103,8 +125,7 @@ static bool must_pause(struct supervision *s, uint64_t now)
 		return !s->g->is_final;
 	if (stall_is_hopeless(stall, s->suspension.total_ms) || s->g->is_final)
 		return false;
-	if (!stall->pauses && !suspension_patience_is_over(&s->suspension) &&
-	    (s->is_paused || suspension_excuses(&s->suspension) || s->is_stopped(s)))
+	if (!stall->pauses && awaits_renewal_after_suspension(s))
 		return true;
 	stall->pauses = !s->has_sigterm && stall_try_pause(stall, &paused);
 	return stall->pauses;
@@ -127,18 +148,25 @@ static void pause_watched(struct supervision *s)
 	process_pause(&paused, s->watched);
 }
 
-static void pause_or_continue(struct supervision *s, uint64_t now)
+/* Stops the processes that still run. A watched program is left to the fence at first. It is paused from here a little
+ * later, because the fence may be frozen with its job. */
+static void pause_program(struct supervision *s, uint64_t now)
 {
-	if (s->is_paused) {
-		if (!s->watched)
-			process_pause_own(&paused);
-		else if (now >= watched_pauses_at(s)) /* The fence may be frozen with its job. */
-			pause_watched(s);
-		return;
-	}
-	stall_end_pause(&s->g->stall, !is_near(s, now) && now < s->kill_at && !s->g->end.reason);
+	if (!s->watched)
+		process_pause_own(&paused);
+	else if (now >= watched_pauses_at(s))
+		pause_watched(s);
+}
+
+/* Ends a pause, if there was one. A program that is about to be killed stays stopped. */
+static void continue_program(struct supervision *s, uint64_t now)
+{
+	bool goes_on = !is_near(s, now) && now < s->kill_at && !s->g->end.reason;
+	bool may_run = now < MIN(s->end, s->kill_at) && !(s->g->end.denied & END_HAS_GRACE);
+
+	stall_end_pause(&s->g->stall, goes_on);
 	s->suspension.total_ms = 0;
-	if (now < MIN(s->end, s->kill_at) && !(s->g->end.denied & END_HAS_GRACE))
+	if (may_run)
 		process_continue_all(&paused);
 	if (!paused.len)
 		show_pause(s, false);
@@ -146,16 +174,26 @@ static void pause_or_continue(struct supervision *s, uint64_t now)
 
 /* ---- time ---- */
 
+static uint64_t next_look_in_pause(const struct supervision *s, uint64_t now)
+{
+	uint64_t at = now + (paused.has_stopped ? PAUSED_LOOK_MS : SUSPENSION_LOOK_MS);
+
+	if (now < watched_pauses_at(s))
+		return MIN(at, watched_pauses_at(s));
+	return at;
+}
+
+/* Returns when the deadline requires the next look. */
 static uint64_t next_look(const struct supervision *s, uint64_t now)
 {
 	if (s->is_paused)
-		return MIN(now + (paused.has_stopped ? PAUSED_LOOK_MS : SUSPENSION_LOOK_MS),
-			   now < watched_pauses_at(s) ? watched_pauses_at(s) : GUARD_NO_END);
-	if (s->g->end.denied & END_MAY_PAUSE)
+		return next_look_in_pause(s, now);
+	if (s->g->end.denied & END_MAY_PAUSE || s->end == GUARD_NO_END)
 		return s->end;
-	return s->end == GUARD_NO_END ? GUARD_NO_END : s->end - s->g->grace_ms;
+	return s->end - s->g->grace_ms;
 }
 
+/* Returns whether the program has a launcher that has run for at least `age_ms`. */
 static bool has_launcher(const struct supervision *s, uint64_t age_ms)
 {
 	struct launchers found = { 0 };
@@ -176,13 +214,29 @@ static void end_grace(struct supervision *s, uint64_t now)
 {
 	bool waits = now < s->kill_at && has_launcher(s, now - s->grace_at);
 
-	if (waits && !s->is_ordered && s->grace_end == s->grace_at + s->g->stop_grace_ms)
-		print_error("paxctl: waiting for a launcher such as srun to end; --grace limits this wait\n");
-	s->grace_end = waits ? now + s->g->stop_grace_ms : GUARD_NO_END;
-	if (!waits)
+	if (!waits) {
+		s->grace_end = GUARD_NO_END;
 		kill_by(s, now);
-	else if (!s->watched && s->c->pid > 0 && !launcher_is(proc_pid_of(s->c->pid)))
+		return;
+	}
+	bool is_first_grace = s->grace_end == s->grace_at + s->g->stop_grace_ms;
+
+	if (is_first_grace && !s->is_ordered)
+		print_error("paxctl: waiting for a launcher such as srun to end; --grace limits this wait\n");
+	s->grace_end = now + s->g->stop_grace_ms;
+	if (!s->watched && s->c->pid > 0 && !launcher_is(proc_pid_of(s->c->pid)))
 		signal_command(s, SIGKILL);
+}
+
+/* Sends SIGKILL to the program, and returns when to repeat that. */
+static uint64_t kill_program(struct supervision *s, uint64_t now)
+{
+	signal_command(s, SIGKILL);
+	if (!s->watched)
+		process_tree_signal(SIGKILL);
+	if (!s->killed_at)
+		s->killed_at = now;
+	return now + MIN(now - s->killed_at + KILL_AGAIN_MS, KILL_AGAIN_MAX_MS);
 }
 
 uint64_t supervision_look(struct supervision *s, bool waits)
@@ -196,22 +250,23 @@ uint64_t supervision_look(struct supervision *s, bool waits)
 	suspension_look(&s->suspension, now, s->end, waits);
 	s->is_paused = must_pause(s, now);
 	now = guard_now_ms(); /* the search for launchers may have blocked */
-	pause_or_continue(s, now);
+	if (s->is_paused)
+		pause_program(s, now);
+	else
+		continue_program(s, now);
 	if (!s->is_paused && is_near(s, now) && !is_settled)
 		guard_end(s->g, reason_of_deadline(s, now, was_paused));
 	if (!s->is_paused && s->g->end.reason)
 		terminate(s, now);
-	if (s->is_told && !was_told && s->c->pid == 0 && now < s->kill_at)
-		return now; /* the caller sends SIGTERM to the command's remaining descendants */
+	bool was_just_told = s->is_told && !was_told;
+
+	if (was_just_told && s->c->pid == 0 && now < s->kill_at)
+		return now; /* The caller sends SIGTERM to the command's remaining descendants. */
 	if (now >= s->grace_end)
 		end_grace(s, now);
-	if (now < s->kill_at)
-		return MIN(MIN(s->kill_at, s->grace_end), MIN(next_look(s, now), s->g->wake_ms));
-	signal_command(s, SIGKILL);
-	if (!s->watched)
-		process_tree_signal(SIGKILL);
-	s->killed_at = s->killed_at ? s->killed_at : now;
-	return now + MIN(now - s->killed_at + KILL_AGAIN_MS, KILL_AGAIN_MAX_MS);
+	if (now >= s->kill_at)
+		return kill_program(s, now);
+	return MIN(MIN(s->kill_at, s->grace_end), MIN(next_look(s, now), s->g->wake_ms));
 }
 
 void supervision_take_order(struct supervision *s)

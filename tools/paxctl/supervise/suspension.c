@@ -14,8 +14,12 @@ void suspension_look(struct suspension *s, uint64_t now_ms, uint64_t end_ms, boo
 
 	if (was_suspended)
 		s->excused_ms = MAX(s->excused_ms, s->end_ms) + (now_ms - s->due_ms);
-	s->waited_ms = waits && !was_suspended ? s->waited_ms + (now_ms - s->look_ms) : 0;
-	s->total_ms += waits ? MIN(now_ms - s->look_ms, SUSPENSION_LOOK_MS + SUSPENSION_LATE_MS) : 0;
+	if (waits && !was_suspended)
+		s->waited_ms += now_ms - s->look_ms;
+	else
+		s->waited_ms = 0;
+	if (waits)
+		s->total_ms += MIN(now_ms - s->look_ms, SUSPENSION_LOOK_MS + SUSPENSION_LATE_MS);
 	s->look_ms = now_ms;
 	s->end_ms = end_ms;
 	s->due_ms = 0;

@@ -34,7 +34,4 @@ int watcher_start(struct watcher_plan *plan, uint64_t *ret_token);
  * parent. */
 int watcher_main(const struct watcher_plan *plan, int ready);
 
-/* Returns whether the process holds the lock, also without a watcher. */
-bool process_holds_lock(paxshm_session *s, const char *key, pid_t pid);
-
 #endif

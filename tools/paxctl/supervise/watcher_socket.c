@@ -38,28 +38,33 @@ struct watcher_address watcher_address_of_caller(uint64_t history, const char *k
 	return address_of("caller", hash_bytes(history + st.start, key, strlen(key)), (uint32_t)caller, program->token);
 }
 
+static const char *option_or_variable(const char *option, const char *variable)
+{
+	return option ? option : getenv(variable);
+}
+
 /* The same key may be held in several clusters or spaces, and containers that share a network have pids of their
  * own. */
 struct watcher_address watcher_address_of_lock(const struct common *common, pid_t pid)
 {
-	const char *parts[] = { common->key, common->socket ? common->socket : getenv("PAXSHM_SOCKET"),
-				common->cluster ? common->cluster : getenv("PAXSHM_CLUSTER"),
-				common->space ? common->space : getenv("PAXSHM_SPACE") };
+	const char *parts[] = { common->key, option_or_variable(common->socket, "PAXSHM_SOCKET"),
+				option_or_variable(common->cluster, "PAXSHM_CLUSTER"),
+				option_or_variable(common->space, "PAXSHM_SPACE") };
 	struct stat pids = { 0 };
 	uint64_t hash = 0;
 
 	for (size_t i = 0; i < ARRAY_LEN(parts); i++)
-		hash = parts[i] ? hash_bytes(hash + i, parts[i], strlen(parts[i])) : hash;
+		if (parts[i])
+			hash = hash_bytes(hash + i, parts[i], strlen(parts[i]));
 	(void)stat("/proc/self/ns/pid", &pids);
 	return address_of("lock", hash, (uint32_t)pid, pids.st_ino);
 }
 
-static int or_close(int fd, bool has_failed)
+static int close_after_error(int fd)
 {
-	int rc = has_failed ? -errno : fd;
+	int rc = -errno;
 
-	if (has_failed && fd >= 0)
-		close(fd);
+	close(fd);
 	return rc;
 }
 
@@ -67,14 +72,33 @@ int watcher_listen(struct watcher_address address)
 {
 	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 
-	return or_close(fd, fd < 0 || bind(fd, (struct sockaddr *)&address.at, address.len) || listen(fd, 4));
+	if (fd < 0)
+		return -errno;
+	if (bind(fd, (struct sockaddr *)&address.at, address.len) || listen(fd, 4))
+		return close_after_error(fd);
+	return fd;
 }
 
 int watcher_connect(struct watcher_address address)
 {
 	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
 
-	return or_close(fd, fd < 0 || connect(fd, (struct sockaddr *)&address.at, address.len));
+	if (fd < 0)
+		return -errno;
+	if (connect(fd, (struct sockaddr *)&address.at, address.len))
+		return close_after_error(fd);
+	return fd;
+}
+
+/* Only root and the watcher's own user may dismiss it. `agents_view` is the watcher's uid as the agent sees it, which
+ * tells whether OVERFLOW_UID really is that user. */
+static bool may_dismiss(uid_t peer, uid_t agents_view)
+{
+	if (peer == 0)
+		return true;
+	if (peer != geteuid())
+		return false;
+	return peer != OVERFLOW_UID || agents_view == OVERFLOW_UID;
 }
 
 int watcher_accept(int listener, uid_t uid)
@@ -83,9 +107,9 @@ int watcher_accept(int listener, uid_t uid)
 	struct ucred peer = { .uid = (uid_t)-1 };
 
 	getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &(socklen_t){ sizeof(peer) });
-	bool is_allowed = peer.uid == 0 || (peer.uid == geteuid() && (peer.uid != OVERFLOW_UID || uid == OVERFLOW_UID));
-
-	if (!is_allowed && fd >= 0)
+	if (may_dismiss(peer.uid, uid))
+		return fd;
+	if (fd >= 0)
 		close(fd);
-	return is_allowed ? fd : -1;
+	return -1;
 }
