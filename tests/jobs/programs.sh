@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: Apache-2.0
 #
-# The recipes of docs/howto.md for Optuna, conda, micromamba and Snakemake, as printed, in a pool on loopback.
+# The examples for Optuna, conda, micromamba and Snakemake, as printed, in a pool on loopback.
 # Optuna must be in the python3 that is first in PATH: `micromamba create -p DIR -c conda-forge optuna` installs one.
 # The same holds for PyTorch (pytorch-cpu there), whose DataLoader takes locks in its workers.
 # shellcheck disable=SC2016,SC2317
