@@ -17,7 +17,8 @@ fi
 # The modules mostly wait, so they run side by side, each with a cluster of its own.
 if [ $# = 0 ]; then
 	for module in tests/python/*_test.py; do set -- "$@" "$0 $(basename "$module" .py)"; done
-	TEST_JOBS=4 exec tests/run "$@"
+	# The limit only guards against a hang. On a busy machine, a module can take ten times as long as usual.
+	TEST_JOBS=4 TEST_TIMEOUT=1800 exec tests/run "$@"
 fi
 
 # In namespaces, mpirun listens only on loopback, and a program that looks for an agent finds none of this machine's.
