@@ -22,12 +22,16 @@ const char *launcher_program(pid_t pid, char ret[PATH_MAX])
 	return ret;
 }
 
+/* Returns whether the process is alive, and its name or that of its program matches the pattern. */
 static bool runs(pid_t pid, const char *pattern, struct process_stat *ret)
 {
 	char exe[PATH_MAX];
 
-	return process_stat_alive(pid, ret) && (!fnmatch(pattern, ret->name, FNM_EXTMATCH) ||
-						!fnmatch(pattern, basename(launcher_program(pid, exe)), FNM_EXTMATCH));
+	if (!process_stat_alive(pid, ret))
+		return false;
+	if (fnmatch(pattern, ret->name, FNM_EXTMATCH) == 0)
+		return true;
+	return fnmatch(pattern, basename(launcher_program(pid, exe)), FNM_EXTMATCH) == 0;
 }
 
 bool launcher_is(pid_t pid)
@@ -42,8 +46,8 @@ void launchers_note(pid_t pid, void *launchers)
 
 	if (!runs(pid, LAUNCHERS, &st))
 		return;
-	uint64_t start_ms = st.start * 1000 / (uint64_t)sysconf(_SC_CLK_TCK),
-		 now_ms = clock_ns(CLOCK_BOOTTIME) / NS_PER_MS;
+	uint64_t start_ms = st.start * 1000 / (uint64_t)sysconf(_SC_CLK_TCK);
+	uint64_t now_ms = clock_ns(CLOCK_BOOTTIME) / NS_PER_MS;
 
 	l->has_any = true;
 	l->age_ms = MAX(l->age_ms, now_ms - MIN(now_ms, start_ms));

@@ -22,8 +22,18 @@ struct walk {
 	bool has_member;
 };
 
-/* A pending SIGSTOP counts as stopped. It stays pending while a process waits in the kernel, for instance in
- * vfork(2). */
+/* Returns whether a line of a thread's status file shows it as stopped. A pending SIGSTOP counts, too. It stays pending
+ * while a process waits in the kernel, for instance in vfork(2). */
+static bool shows_stop(const char *line)
+{
+	if (strncmp(line, "ShdPnd:", strlen("ShdPnd:")) == 0) {
+		unsigned long long pending = strtoull(line + strlen("ShdPnd:"), NULL, 16);
+
+		return pending & (1ull << (SIGSTOP - 1));
+	}
+	return strncmp(line, "State:\tT", strlen("State:\tT")) == 0;
+}
+
 static bool thread_is_stopped(pid_t pid, const char *thread)
 {
 	char path[320], line[128];
@@ -34,10 +44,7 @@ static bool thread_is_stopped(pid_t pid, const char *thread)
 	if (!file)
 		return false;
 	while (!stopped && fgets(line, sizeof(line), file))
-		if (strncmp(line, "ShdPnd:", strlen("ShdPnd:")) == 0)
-			stopped = strtoull(line + strlen("ShdPnd:"), NULL, 16) >> (SIGSTOP - 1) & 1;
-		else
-			stopped = strncmp(line, "State:\tT", strlen("State:\tT")) == 0;
+		stopped = shows_stop(line);
 	fclose(file);
 	return stopped;
 }
@@ -87,22 +94,25 @@ static struct paused_process *find(struct paused_list *paused, pid_t pid, const 
 	return NULL;
 }
 
-/* A shell with job control has its command in another process group. If it still runs when that command stops, it goes
- * on to its next one. */
+/* Waits until the parent of `child` has stopped, if that is a shell with job control, which has its command in another
+ * process group. If such a shell still ran when its command stops, it would go on to its next command. */
 static void await_shell(struct paused_list *paused, const struct process_stat *child)
 {
 	struct process_stat st;
 
 	for (unsigned ms = 0; ms < SHELL_STOP_MS && process_stat(child->parent, &st); ms++) {
 		const struct paused_process *shell = find(paused, child->parent, &st);
+		bool was_sent_stop = shell && shell->was_running;
+		bool has_job_control = st.group != child->group;
+		bool still_runs = strchr("RS", st.state);
 
-		if (!shell || !shell->was_running || st.group == child->group || !strchr("RS", st.state))
+		if (!was_sent_stop || !has_job_control || !still_runs)
 			return;
 		usleep(1000);
 	}
 }
 
-/* Returns NULL if the list is full. */
+/* Puts a process on the list unless it is there, and marks it as seen. Returns NULL if the list is full. */
 static struct paused_process *note(struct paused_list *paused, pid_t pid, const struct process_stat *st)
 {
 	struct paused_process *p = find(paused, pid, st);
@@ -117,12 +127,22 @@ static struct paused_process *note(struct paused_list *paused, pid_t pid, const 
 	return p;
 }
 
+/* Returns whether a process gets SIGSTOP, and is not only listed. A debugger would take that signal for a crash. */
+static bool needs_stop(const struct walk *w, pid_t pid, const struct process_stat *st)
+{
+	if (st->state == 'T' || process_is_stopped(pid))
+		return false;
+	if (!w->root)
+		return true;
+	return !w->root->runs_on && !is_traced(pid);
+}
+
 static void pause_one(const struct walk *w, pid_t pid, const struct process_stat *st, bool is_member)
 {
 	struct paused_list *paused = w->paused;
 	struct paused_process *p = note(paused, pid, st);
 
-	if (!p) {
+	if (!p) { /* Nobody would continue a process that is not on the list, so a member is killed instead. */
 		descendant_signal(pid, is_member ? SIGKILL : 0);
 		return;
 	}
@@ -132,7 +152,7 @@ static void pause_one(const struct walk *w, pid_t pid, const struct process_stat
 	p->is_root |= w->root && pid == w->root->pid;
 	if (w->root && w->root->is_abandoned)
 		p->was_running = paused->has_stopped = true;
-	if (st->state == 'T' || process_is_stopped(pid) || (w->root && (w->root->runs_on || is_traced(pid))))
+	if (!needs_stop(w, pid, st))
 		return;
 	await_shell(paused, st);
 	p->was_running = paused->has_stopped = true;
@@ -151,8 +171,9 @@ static enum process_part part_of(const struct walk *w, pid_t pid, const struct p
 {
 	if (!w->root)
 		return process_is_independent(st) ? PROCESS_OUTSIDER : PROCESS_MEMBER;
-	if (pid != w->root->pid &&
-	    (process_is_independent(st) || (st->start < w->root->since && st->group != w->root_group)))
+	bool is_older_job = st->start < w->root->since && st->group != w->root_group;
+
+	if (pid != w->root->pid && (process_is_independent(st) || is_older_job))
 		return PROCESS_OUTSIDER;
 	return part_for(w->root, pid, st);
 }
@@ -162,7 +183,10 @@ static void pause_subtree(pid_t pid, void *context)
 {
 	struct walk *w = context;
 	struct process_stat st;
-	enum process_part part = process_stat_alive(pid, &st) ? part_of(w, pid, &st) : PROCESS_OUTSIDER;
+
+	if (!process_stat_alive(pid, &st))
+		return;
+	enum process_part part = part_of(w, pid, &st);
 
 	if (part == PROCESS_MEMBER) {
 		w->has_member = true;
@@ -172,39 +196,58 @@ static void pause_subtree(pid_t pid, void *context)
 		children_visit(pid, pause_subtree, w);
 }
 
-/* Without a terminal, nothing shows whether the shell waits for this job. */
+/* Returns whether the parent is a shell with job control that has this job in the foreground. Without a terminal
+ * nothing shows whether the shell waits for the job, so that is assumed. */
 static bool waits_with_job_control(const struct process_stat *shell, const struct process_stat *job)
 {
-	return fnmatch("*sh", shell->name, 0) == 0 && shell->session == job->session && shell->group != job->group &&
-	       (!job->terminal || job->foreground == job->group);
+	bool is_shell = fnmatch("*sh", shell->name, 0) == 0;
+	bool has_job_control = shell->session == job->session && shell->group != job->group;
+	bool may_be_in_foreground = !job->terminal || job->foreground == job->group;
+
+	return is_shell && has_job_control && may_be_in_foreground;
 }
 
-/* These programs stop themselves when their child stops, so they must be continued with it. */
+/* Lists the process if it is a wrapper such as sudo. These programs stop themselves when their child stops, so they
+ * must be continued with it. */
 static void note_wrapper(const struct walk *w, pid_t pid)
 {
 	struct process_stat st;
-	struct paused_process *p;
 
-	if (process_stat(pid, &st) && fnmatch("@(script|nsenter|su|runuser|sudo)", st.name, FNM_EXTMATCH) == 0 &&
-	    part_for(w->root, pid, &st) == PROCESS_MEMBER && (p = note(w->paused, pid, &st)))
+	if (!process_stat(pid, &st) || fnmatch("@(script|nsenter|su|runuser|sudo)", st.name, FNM_EXTMATCH) != 0)
+		return;
+	if (part_for(w->root, pid, &st) != PROCESS_MEMBER)
+		return;
+	struct paused_process *p = note(w->paused, pid, &st);
+
+	if (p)
 		p->was_running |= st.state != 'T' || w->root->is_abandoned;
+}
+
+/* Pauses the shell that waits for the root, if there is one, and lists a wrapper above the two. */
+static void pause_ancestors(const struct walk *w, const struct process_stat *root)
+{
+	struct process_stat parent;
+	bool has_shell = process_stat(root->parent, &parent) && waits_with_job_control(&parent, root) &&
+			 part_for(w->root, root->parent, &parent) == PROCESS_MEMBER;
+
+	if (has_shell) {
+		note_wrapper(w, parent.parent);
+		pause_one(w, root->parent, &parent, false);
+	} else {
+		note_wrapper(w, root->parent);
+	}
 }
 
 bool process_pause(struct paused_list *paused, const struct process_root *root)
 {
-	struct process_stat st, parent;
+	struct process_stat st;
 
 	if (!process_stat_alive(root->pid, &st) || st.start != root->start)
 		return false;
-	struct walk w = { paused, root, st.group, false };
-	bool is_member = part_for(root, root->pid, &st) == PROCESS_MEMBER;
-	bool has_shell = is_member && process_stat(st.parent, &parent) && waits_with_job_control(&parent, &st) &&
-			 part_for(root, st.parent, &parent) == PROCESS_MEMBER;
+	struct walk w = { .paused = paused, .root = root, .root_group = st.group };
 
-	if (is_member)
-		note_wrapper(&w, has_shell ? parent.parent : st.parent);
-	if (has_shell)
-		pause_one(&w, st.parent, &parent, false);
+	if (part_for(root, root->pid, &st) == PROCESS_MEMBER)
+		pause_ancestors(&w, &st);
 	pause_subtree(root->pid, &w);
 	return w.has_member;
 }
@@ -226,7 +269,7 @@ void process_continue_unseen(struct paused_list *paused)
 	struct process_stat st;
 	size_t kept = 0;
 
-	for (size_t i = paused->len; i--;)
+	for (size_t i = paused->len; i--;) /* The list has parents first, and they must be continued last. */
 		if (!paused->at[i].is_seen && paused->at[i].was_running && is_alive(&paused->at[i], &st))
 			descendant_signal(paused->at[i].pid, SIGCONT);
 	for (size_t i = 0; i < paused->len; i++)
@@ -250,7 +293,9 @@ static FILE *open_maps_of_python(pid_t pid)
 	char path[32], program[PATH_MAX];
 
 	snprintf(path, sizeof(path), "/proc/%d/maps", (int)pid);
-	return strstr(basename(launcher_program(pid, program)), "python") ? small_file_fopen(path) : NULL;
+	if (!strstr(basename(launcher_program(pid, program)), "python"))
+		return NULL;
+	return small_file_fopen(path);
 }
 
 /* Returns the inode of the next POSIX semaphore, or 0. Its name may differ between processes. */
@@ -265,15 +310,32 @@ static unsigned long next_semaphore(FILE *maps)
 	return 0;
 }
 
-/* The queues of multiprocessing have semaphores. Unrelated programs have their own, for instance through tqdm. */
+static bool has_semaphore(FILE *maps, unsigned long inode)
+{
+	unsigned long found;
+
+	do
+		found = next_semaphore(maps);
+	while (found && found != inode);
+	fseek(maps, 0, SEEK_SET);
+	return found == inode;
+}
+
+/* Returns whether two Python processes map the same semaphore, as those do that share a queue of multiprocessing. It is
+ * not enough that both have one, because unrelated programs have their own, for instance through tqdm. */
 static bool share_a_semaphore(pid_t worker, pid_t owner)
 {
-	FILE *workers = open_maps_of_python(worker), *owners = open_maps_of_python(owner);
+	FILE *workers = open_maps_of_python(worker);
+	FILE *owners = open_maps_of_python(owner);
 	bool shares = false;
 
-	for (unsigned long inode; owners && !shares && (inode = next_semaphore(workers)); fseek(owners, 0, SEEK_SET))
-		for (unsigned long other; !shares && (other = next_semaphore(owners));)
-			shares = other == inode;
+	while (owners && !shares) {
+		unsigned long inode = next_semaphore(workers);
+
+		if (!inode)
+			break;
+		shares = has_semaphore(owners, inode);
+	}
 	if (workers)
 		fclose(workers);
 	if (owners)
@@ -281,7 +343,8 @@ static bool share_a_semaphore(pid_t worker, pid_t owner)
 	return shares;
 }
 
-/* The owner is the worker's parent, or its grandparent if there is a fork server. */
+/* If the process is a worker of multiprocessing.Pool, sends SIGTERM to the pool's owner. That is the worker's parent,
+ * or its grandparent if there is a fork server. */
 static void terminate_pool_owner(pid_t worker, struct process_stat st)
 {
 	for (unsigned up = 0; up < 2; up++) {

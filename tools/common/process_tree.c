@@ -14,16 +14,19 @@
 #include "lib/process/proc_pids.h"
 #include "lib/process/process_role.h"
 
+/* The tree begins with the process `first`, and no older process belongs to it. */
 static struct birth {
 	unsigned long long tick;
-	pid_t pid; /* orders the processes of one tick */
-} first;           /* an older process is no part of the tree */
+	pid_t pid; /* The pid orders the processes that started in the same clock tick. */
+} first;
 
 enum process_tree_fate process_tree_fate(const struct command_end *end)
 {
 	bool failed = end->status != 0;
 
-	if (WIFSIGNALED(end->status) || end->asked_to_end || (failed && (end->under_name || end->hung_up)))
+	if (WIFSIGNALED(end->status) || end->asked_to_end)
+		return PROCESS_TREE_ENDS;
+	if (failed && (end->under_name || end->hung_up))
 		return PROCESS_TREE_ENDS;
 	return end->under_name ? PROCESS_TREE_CONTINUES : PROCESS_TREE_DETACHES;
 }
@@ -38,11 +41,10 @@ static bool is_older(pid_t pid, const struct process_stat *st)
 	return st->start < first.tick || (st->start == first.tick && pid < first.pid);
 }
 
-static void note_newest(pid_t pid, void *unused)
+static void note_newest(pid_t pid, void *)
 {
 	struct process_stat st;
 
-	(void)unused;
 	if (process_stat(pid, &st) && !is_older(pid, &st))
 		first = (struct birth){ st.start, pid };
 }
@@ -97,8 +99,10 @@ static void add_member(pid_t pid, void *context)
 
 	if (is_outside(pid))
 		return;
+	/* Without memory the process is visited at once. A later walk finds its children, when this process has
+	 * inherited them. */
 	if (!list_add(&w->members, pid))
-		w->visit(pid, w->context); /* out of memory; a later walk finds its children once we inherit them */
+		w->visit(pid, w->context);
 }
 
 /* The whole tree is listed before the first visit, because a visit may kill a process, whose children then get another
@@ -176,19 +180,23 @@ bool process_tree_is_empty(void)
 	return c.members == 0 && c.independent > 0; /* both are 0 if /proc could not be read */
 }
 
-/* Falls back to a zombie, because /proc also shows a running process as one if its main thread has exited. */
-pid_t process_tree_first(void)
+/* Returns the first child that is a member of the tree. It falls back to a zombie, because /proc also shows a running
+ * process as one if its main thread has exited. */
+static pid_t first_member(void)
 {
 	struct census c = count_children();
 
-	return descendant_pid(c.first ? c.first : c.first_zombie);
+	return c.first ? c.first : c.first_zombie;
+}
+
+pid_t process_tree_first(void)
+{
+	return descendant_pid(first_member());
 }
 
 bool process_tree_is_stopped(void)
 {
-	struct census c = count_children();
-
-	return process_is_stopped(c.first ? c.first : c.first_zombie);
+	return process_is_stopped(first_member());
 }
 
 void process_tree_kill(void)

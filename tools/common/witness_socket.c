@@ -18,6 +18,8 @@
 #define LEAST_TTL 200 /* Other programs begin with 64 or 128. */
 #define DEFER_S 3600  /* so long a voter may be suspended in the middle of a probe */
 
+/* Returns the TCP segment size that stands for a state. The nonce selects a pair of sizes: the first means INSIDE, and
+ * the second ENTERING. */
 static int answer_of(uint64_t nonce, enum witness_state state)
 {
 	if (state == WITNESS_OUTSIDE)
@@ -99,9 +101,13 @@ enum witness_state witness_socket_answer(int fd, uint64_t nonce)
 	if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &(socklen_t){ sizeof(info) }) ||
 	    info.tcpi_state != TCP_ESTABLISHED)
 		return WITNESS_OUTSIDE;
-	int size = (int)info.tcpi_snd_mss + (info.tcpi_options & TCPI_OPT_TIMESTAMPS ? TIMESTAMP_BYTES : 0);
+	int size = (int)info.tcpi_snd_mss;
 
+	if (info.tcpi_options & TCPI_OPT_TIMESTAMPS)
+		size += TIMESTAMP_BYTES;
 	if (size == answer_of(nonce, WITNESS_INSIDE))
 		return WITNESS_INSIDE;
-	return size == answer_of(nonce, WITNESS_ENTERING) ? WITNESS_ENTERING : WITNESS_OUTSIDE;
+	if (size == answer_of(nonce, WITNESS_ENTERING))
+		return WITNESS_ENTERING;
+	return WITNESS_OUTSIDE;
 }

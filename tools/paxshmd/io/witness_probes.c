@@ -47,7 +47,8 @@ static bool is_shortage(int rc)
 	return rc == -EMFILE || rc == -ENFILE || rc == -ENOMEM || rc == -ENOBUFS;
 }
 
-/* A voter that cannot ask must not take the guest for dead, so it assumes the answer that lets the guest keep all. */
+/* Probes each address of a guest's witness. If the voter lacks the memory or the descriptors for that, it must not take
+ * the guest for dead. It then assumes the answer ENTERING, with which the guest keeps its locks and its waits. */
 static void ask(struct reactor *r, uint16_t host, const struct witness_address *witness)
 {
 	struct witness_probes *p = &r->witness_probes;

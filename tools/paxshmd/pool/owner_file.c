@@ -41,9 +41,14 @@ static bool parse(const char *text, struct owner_name *ret)
 int owner_file_create(const char *data, const struct owner_name *name)
 {
 	char path[PATH_MAX];
-	int fd = mkdir(directory_of(data, path), 0700) ? -1 : creat(path_of(data, name, path), 0600);
 
-	return fd < 0 || close(fd) ? -errno : owner_file_sync(data);
+	if (mkdir(directory_of(data, path), 0700) < 0)
+		return -errno;
+	int fd = creat(path_of(data, name, path), 0600);
+
+	if (fd < 0 || close(fd) < 0)
+		return -errno;
+	return owner_file_sync(data);
 }
 
 void owner_file_remove(const char *data)

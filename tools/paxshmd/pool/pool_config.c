@@ -12,18 +12,21 @@
 
 /* ---- the configuration ---- */
 
+static unsigned common_prefix(const uint8_t *x, const uint8_t *y, unsigned n_bits)
+{
+	for (unsigned n = 0; n < n_bits; n++)
+		if ((x[n / 8] ^ y[n / 8]) & (0x80u >> n % 8))
+			return n;
+	return n_bits;
+}
+
 static unsigned common_bits(const union address *a, const union address *b)
 {
-	bool is_v4 = a->any.sa_family == AF_INET;
-	const uint8_t *x = is_v4 ? (const uint8_t *)&a->v4.sin_addr : a->v6.sin6_addr.s6_addr;
-	const uint8_t *y = is_v4 ? (const uint8_t *)&b->v4.sin_addr : b->v6.sin6_addr.s6_addr;
-	unsigned n = 0;
-
 	if (a->any.sa_family != b->any.sa_family)
 		return 0;
-	while (n < (is_v4 ? 32u : 128u) && !((x[n / 8] ^ y[n / 8]) & 0x80u >> n % 8))
-		n++;
-	return n;
+	if (a->any.sa_family == AF_INET)
+		return common_prefix((const uint8_t *)&a->v4.sin_addr, (const uint8_t *)&b->v4.sin_addr, 32);
+	return common_prefix(a->v6.sin6_addr.s6_addr, b->v6.sin6_addr.s6_addr, 128);
 }
 
 /* Moves the address that shares the longest prefix with `reached` to the front, because an agent loses two seconds on

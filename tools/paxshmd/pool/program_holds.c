@@ -12,11 +12,12 @@
 static bool is_paused(pid_t pid)
 {
 	struct process_stat st;
-	bool is_stopped = process_stat(pid, &st) && st.state == 'T';
 
-	while (is_stopped && process_stat(st.parent, &st) && !process_guards_lock(&st))
+	if (!process_stat(pid, &st) || st.state != 'T')
+		return false;
+	while (process_stat(st.parent, &st) && !process_guards_lock(&st))
 		;
-	return is_stopped && process_guards_lock(&st);
+	return process_guards_lock(&st);
 }
 
 static bool session_counts(const struct keeper_child *k, uint32_t slot, enum counting which)
@@ -24,7 +25,7 @@ static bool session_counts(const struct keeper_child *k, uint32_t slot, enum cou
 	const struct tables *t = k->session->tables;
 	struct process_stat guard;
 
-	if (slot - 1 >= t->n_sessions)
+	if (slot == 0 || slot > t->n_sessions)
 		return false;
 	uint32_t flags = session_role_flags(k->roles, slot);
 	pid_t pid = (pid_t)tables_session(t, slot)->pid;
@@ -36,7 +37,9 @@ static bool session_counts(const struct keeper_child *k, uint32_t slot, enum cou
 		return false;
 	bool is_fenced = !(flags & SESSION_KEEPS_RUNNING) && sys_boot_ns() >= session_roles_safe_until_ns(k->roles, t);
 
-	return !(which == COUNT_UNFENCED && is_fenced ? process_is_stopped(pid) : is_paused(pid));
+	if (which == COUNT_UNFENCED && is_fenced)
+		return !process_is_stopped(pid);
+	return !is_paused(pid);
 }
 
 /* Returns whether a shared holder on this host counts. The lock's mode does not tell, because a downgrade takes effect

@@ -11,7 +11,8 @@ static bool has_witness(const struct agent *a)
 
 /* ---- the answer ---- */
 
-/* Any session can take an open gate, so a host is exempt only if all of them have opted out of the fence. */
+/* Returns whether the fence would pause any program of this host. Any session can take an open gate, so this is false
+ * only if all of them have opted out of the fence. */
 static bool has_fenced_session(const struct agent *a)
 {
 	for (uint32_t slot = 1; slot <= a->sessions.high; slot++)
@@ -48,8 +49,9 @@ static enum witness_state true_state(const struct agent *a)
 	return WITNESS_INSIDE;
 }
 
-/* The job may have been suspended since this step began, and the voter may have acted on the previous answer. So
- * leases_allow_grants() goes by the time after the change. */
+/* Makes the witness answer with the true state, and records the time after that change in `shown_ns`. The job may have
+ * been suspended since this step began, and the voter may have acted on the previous answer meanwhile. So
+ * leases_allow_grants() checks the lease against that time, and not against the start of the step. */
 static void show(struct agent *a)
 {
 	struct witness *w = &a->witness;
@@ -75,7 +77,9 @@ static enum presence presence_of(const struct host_lock *l)
 		return LOCK_IS_ABSENT;
 	if (l->state == HOST_LOCK_DELEGATED && l->queued)
 		return LOCK_IS_HANDED_OFF;
-	return host_lock_is_granted(l) || l->sharers ? LOCK_IS_HERE : LOCK_IS_ABSENT;
+	if (host_lock_is_granted(l) || l->sharers)
+		return LOCK_IS_HERE;
+	return LOCK_IS_ABSENT;
 }
 
 void witness_lock_changed(struct agent *a, uint32_t i)
@@ -145,8 +149,9 @@ static bool is_accessible(const struct agent *a, uint32_t i)
 	return atom_load_acquire(&a->gates.gates[i].share) & SHARE_OPEN || shared_is_held(a, i);
 }
 
-/* A guest that is cut off cannot give a lock back when its program has left it. So the voter must be free to end that
- * guest. An open gate must close first, because a late renewal could let a program in after the voter's last probe. */
+/* Returns whether the lease has ended, and no program is inside this host's locks or can enter one. A guest that is cut
+ * off cannot release such locks, so the voter must be free to end that guest. A lock with an open gate still counts as
+ * used, because a late renewal could let a program in after the voter's last probe. */
 static bool is_deserted(const struct agent *a)
 {
 	if (leases_valid(a) || !has_lock(&a->witness))
@@ -157,14 +162,18 @@ static bool is_deserted(const struct agent *a)
 	return true;
 }
 
-/* An agent wakes at least once in each renewal interval, so a much longer gap is a suspension. */
+/* Counts how long the agent has run without a lease. An agent wakes at least once in each renewal interval, so a much
+ * longer gap was a suspension, after which the count begins anew. */
 static void count_lapse(struct agent *a)
 {
 	struct witness *w = &a->witness;
 	uint64_t gap_ns = a->now_ns - w->turn_ns;
 
 	w->turn_ns = a->now_ns;
-	w->lapsed_ns = leases_valid(a) || gap_ns > 2 * renewal_ns(a) ? 0 : w->lapsed_ns + gap_ns;
+	if (leases_valid(a) || gap_ns > 2 * renewal_ns(a))
+		w->lapsed_ns = 0;
+	else
+		w->lapsed_ns += gap_ns;
 }
 
 void witness_lease_renewed(struct agent *a)
@@ -185,7 +194,8 @@ static bool issue_witness(struct agent *a)
 	return command_issue(a, &c) != 0;
 }
 
-/* If there is no room for this command, there is none for the ACQUIRE either. */
+/* If the command cannot be issued because too many are in flight, the ACQUIRE that follows cannot be issued either. So
+ * the voter never gets an ACQUIRE before the address. */
 void witness_introduce(struct agent *a)
 {
 	uint64_t incarnation = a->state.header->incarnation;
@@ -205,8 +215,9 @@ static bool waits_in_a_queue(const struct agent *a)
 	return false;
 }
 
-/* A host that has got one lock may still wait for another. If it is suspended now, the voter can revoke that wait only
- * if the witness answers INSIDE, and that takes a command. A host without room for one has enough of them under way. */
+/* Issues a command only to turn the answer ENTERING into INSIDE. A host that has got one lock may still wait for
+ * another. If it is suspended now, the voter can revoke that wait only if the witness answers INSIDE. If the command
+ * cannot be issued, other commands are in flight, and any of them has the same effect. */
 static void acknowledge(struct agent *a)
 {
 	if (a->now_ns < a->witness.acknowledge_ns)
