@@ -52,9 +52,8 @@ static void tcp_receive(struct transport *t, const unsigned char *bytes, size_t 
 }
 
 /* TCP has nothing to drain, because the loop reports the end of a socket after its last bytes. */
-static void tcp_drain(struct transport *t)
+static void tcp_drain(struct transport *)
 {
-	(void)t;
 }
 
 const struct transport_ops transport_tcp = { .send = tcp_send, .receive = tcp_receive, .drain = tcp_drain };

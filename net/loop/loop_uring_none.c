@@ -5,9 +5,8 @@
 
 #include "net/loop/loop_engine.h"
 
-int loop_uring_open(struct loop **ret, const char **ret_why)
+int loop_uring_open(struct loop **, const char **ret_why)
 {
-	(void)ret;
 	*ret_why = "this paxshmd was built without io_uring: build it with make where liburing 2.3 or newer is "
 		   "installed";
 	return -ENOSYS;

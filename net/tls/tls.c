@@ -34,9 +34,8 @@ static int bytes_read(BIO *bio, char *ret, int cap)
 	return (int)n;
 }
 
-static long bytes_ctrl(BIO *bio, int command, long n, void *pointer)
+static long bytes_ctrl(BIO *, int command, long, void *)
 {
-	(void)bio, (void)n, (void)pointer;
 	return command == BIO_CTRL_FLUSH;
 }
 

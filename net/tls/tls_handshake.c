@@ -149,11 +149,10 @@ static SSL_SESSION *new_session(const struct tls_connection *s, const uint8_t ke
 }
 
 /* OpenSSL calls this on the dialling side, to get the identity and the pre-shared key to offer. */
-static int use_key(SSL *ssl, const EVP_MD *md, const unsigned char **ret_identity, size_t *ret_len, SSL_SESSION **ret)
+static int use_key(SSL *ssl, const EVP_MD *, const unsigned char **ret_identity, size_t *ret_len, SSL_SESSION **ret)
 {
 	struct tls_connection *s = SSL_get_app_data(ssl);
 
-	(void)md;
 	*ret_identity = s->identity_bytes;
 	*ret_len = sizeof(s->identity_bytes);
 	*ret = new_session(s, s->tls_context->keys.key[0]);

@@ -34,9 +34,8 @@ static void print_assignment(const char *name, const char *value)
 	print("'\n");
 }
 
-static void print_name(const char *name, const char *value)
+static void print_name(const char *name, const char *)
 {
-	(void)value;
 	print(" %s", name);
 }
 

@@ -281,9 +281,8 @@ int cluster_load(struct cluster *c, const char *dir)
 	return rc;
 }
 
-static int remove_entry(const char *path, const struct stat *st, int type, struct FTW *at)
+static int remove_entry(const char *path, const struct stat *, int, struct FTW *)
 {
-	(void)st, (void)type, (void)at;
 	return remove(path);
 }
 

@@ -112,9 +112,8 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 
 /* ---- starting ---- */
 
-static void interrupt(int sig)
+static void interrupt(int)
 {
-	(void)sig;
 	cluster_interrupted = 1;
 }
 
@@ -325,11 +324,10 @@ static const char *role_name(const struct cluster *c, unsigned n, const struct p
 	return n > c->voters ? "observer" : status->role == PAXSHM_ROLE_VOTER ? "voter" : "no vote";
 }
 
-static int command_status(struct options *o, struct cluster *c)
+static int command_status(struct options *, struct cluster *c)
 {
 	bool all = true;
 
-	(void)o;
 	print("%-8s %8s %8s  %-8s  %-6s  %-8s  %s\n", "HOST", "KEEPER", "AGENT", "ROLE", "QUORUM", "LEADER", "APPLIED");
 	for (unsigned n = 1; n <= cluster_size(c); n++) {
 		struct process keeper = cluster_keeper(c, n), agent = cluster_agent(c, n);
@@ -345,9 +343,8 @@ static int command_status(struct options *o, struct cluster *c)
 	return all ? 0 : EXIT_FAILED;
 }
 
-static int command_leader(struct options *o, struct cluster *c)
+static int command_leader(struct options *, struct cluster *c)
 {
-	(void)o;
 	for (unsigned n = 1; n <= cluster_size(c); n++) {
 		struct paxshm_status status;
 

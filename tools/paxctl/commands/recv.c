@@ -41,9 +41,8 @@ static volatile sig_atomic_t is_terminated;
 static paxshm_session *volatile receiving; /* NULL while a message is served, whose reply must not be cancelled */
 
 /* The alarm repeats the cancellation, which has no effect just before paxshm_recv() begins to wait. */
-static void note_termination(int sig)
+static void note_termination(int)
 {
-	(void)sig;
 	is_terminated = true;
 	if (!receiving)
 		return;

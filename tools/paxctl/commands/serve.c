@@ -7,12 +7,11 @@
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/job/launcher.h"
 
-int command_serve(int argc, char **argv, struct common *common)
+int command_serve(int argc, char **argv, struct common *)
 {
 	const char *arguments[argc + 2];
 	char agent[PATH_MAX];
 
-	(void)common;
 	if (!launcher_find_agent(agent))
 		return EXIT_NOT_FOUND;
 	arguments[0] = agent;

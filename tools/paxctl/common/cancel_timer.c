@@ -7,9 +7,8 @@
 
 static paxshm_session *session;
 
-static void cancel(int sig)
+static void cancel(int)
 {
-	(void)sig;
 	paxshm_cancel(session);
 }
 

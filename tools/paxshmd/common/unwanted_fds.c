@@ -22,9 +22,8 @@ struct saved_alarm {
 	sigset_t mask;
 };
 
-static void on_alarm(int signal)
+static void on_alarm(int)
 {
-	(void)signal;
 }
 
 static void start_timer(struct saved_alarm *ret)

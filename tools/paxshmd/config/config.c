@@ -171,7 +171,7 @@ static int take_path(unsigned line, const char *name, const char *value, char *r
 	return config_take_text(line, name, value, ret, cap);
 }
 
-static int take_priority(const char *word, uint8_t *ret)
+static int take_priority(const char *word, enum priority *ret)
 {
 	static const char *const names[] = { [PRIORITY_REALTIME] = "realtime",
 					     [PRIORITY_NICE] = "nice",

@@ -8,9 +8,8 @@
 
 /* Exits with EX_USAGE, because the command line is at fault and not the file. A service manager does not restart the
  * service after that status. */
-int config_read(struct config *ret, const char *path, const char *host, char *why)
+int config_read(struct config *, const char *, const char *, char *)
 {
-	(void)ret, (void)path, (void)host, (void)why;
 	print_error(
 		"paxshmd: --config is missing because this paxshmd was built without libconfuse; rebuild it with that "
 		"library, or use paxctl job, paxctl serve or paxshmd --single\n");

@@ -22,13 +22,12 @@ static struct {
 } handler;
 
 /* The handler is async-signal-safe: it uses only its own state and mmap(). */
-static void on_bus(int signal_number, siginfo_t *info, void *context)
+static void on_bus(int signal_number, siginfo_t *info, void *)
 {
 	uintptr_t address = (uintptr_t)info->si_addr, page = address & ~(handler.page - 1);
 	struct area *end = handler.area + SIGBUS_AREAS;
 	int saved = errno;
 
-	(void)context;
 	for (struct area *a = handler.area; a < end; a++) {
 		if (address - a->at >= a->size)
 			continue;

@@ -57,13 +57,12 @@ void control_await(struct keeper *k, int ms)
 	control_take(k);
 }
 
-int keeper_receive_config(struct config *ret, void *context, char *why)
+int keeper_receive_config(struct config *ret, void *, char *why)
 {
 	struct ipc_message m;
 	int fds[IPC_FDS_MAX];
 	unsigned n = 0;
 
-	(void)context;
 	if (keeper_ipc_receive(IPC_FD, false, &m, fds, &n) <= 0 || n != 1 || config_from_segment(ret, fds[0]))
 		return because(why, -EPROTO, "the new configuration did not arrive");
 	return 0;

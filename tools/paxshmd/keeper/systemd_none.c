@@ -7,14 +7,12 @@ const char *systemd_obstacle(void)
 	return "it was built without libsystemd: rebuild it with that library, or unset NOTIFY_SOCKET (Type=simple)";
 }
 
-void systemd_notify(const char *state)
+void systemd_notify(const char *)
 {
-	(void)state;
 }
 
-int systemd_store_fd(const char *name, int fd)
+int systemd_store_fd(const char *, int)
 {
-	(void)name, (void)fd;
 	return 0;
 }
 
@@ -23,8 +21,7 @@ int systemd_count_fds(void)
 	return 0;
 }
 
-int systemd_take_fds(char ***ret_names)
+int systemd_take_fds(char ***)
 {
-	(void)ret_names;
 	return 0;
 }

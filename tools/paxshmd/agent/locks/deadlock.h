@@ -88,7 +88,7 @@ bool edges_tell(struct agent *a, const struct edge_rank *rank);
 #define SEARCHES_OF_PROGRAMS 8u /* paxshm_deadlock() */
 #define SEARCHES (SEARCHES_OF_WAITS + SEARCHES_OF_PROGRAMS)
 
-enum search_stage {
+enum search_stage : uint8_t {
 	SEARCH_EXPLORES,
 	SEARCH_CONFIRMS, /* has a cycle, and asks for each of its edges again */
 	SEARCH_FOUND,
@@ -101,7 +101,7 @@ struct search {
 	uint32_t slot;         /* 0: a reported wait started it, not a program's question */
 	uint32_t unanswered;   /* queries */
 	struct edge_rank rank; /* of that wait, or RANK_ANY */
-	uint8_t stage;         /* enum search_stage */
+	enum search_stage stage;
 	uint8_t n_nodes, n_asked, n_members;
 	uint8_t members[DEADLOCK_MEMBERS_MAX]; /* nodes, in the order of the cycle */
 	/* A tree of the locks that were reached, each with the edge that led there. Node 0 has only the lock. */

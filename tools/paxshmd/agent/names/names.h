@@ -48,7 +48,8 @@ void dead_starters_tick(struct agent *a);
 
 /* ---- name_publish.c: what programs publish about a name ---- */
 
-enum reception { RECEPTION_UNTRIED, RECEPTION_REFUSED, RECEPTION_BEGUN }; /* of messages since a program's start */
+/* Whether a program has received messages since its start. */
+enum reception : uint8_t { RECEPTION_UNTRIED, RECEPTION_REFUSED, RECEPTION_BEGUN };
 
 /* Notes whether a message for the name that the session `holder` has, or 0, has found a receiver. */
 void name_note_message(struct agent *a, uint32_t holder, bool is_received);

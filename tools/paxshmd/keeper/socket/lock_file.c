@@ -278,9 +278,8 @@ bool lock_file_remove(const char *socket_path, int lock_fd)
 
 /* ---- processes of the previous agent state ---- */
 
-static bool has_no_process(int lock_fd, pid_t pid)
+static bool has_no_process(int, pid_t)
 {
-	(void)lock_fd, (void)pid;
 	return false;
 }
 

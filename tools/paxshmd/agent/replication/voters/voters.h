@@ -82,7 +82,7 @@ static inline uint32_t era_of(uint64_t ballot)
 	return (uint32_t)(ballot >> ERA_BALLOT_SHIFT);
 }
 
-enum era_state {
+enum era_state : uint8_t {
 	ERA_UNKNOWN, /* not linked, or it has sent no ERA yet */
 	ERA_BLANK,   /* has no vote, and no era file that says in which era it had one */
 	ERA_FORGOT,  /* has no vote, and may have had one up to this era */
@@ -91,7 +91,7 @@ enum era_state {
 };
 
 struct era_voter {
-	uint8_t state;   /* enum era_state */
+	enum era_state state;
 	bool is_unknown; /* it votes, and the tables of this host know another state of it */
 	uint32_t era;
 };
