@@ -51,7 +51,8 @@ static bool has_key(const struct paxshm_lock_info *lock, const char *key)
 	return lock->key_len == strlen(key) && memcmp(lock->key, key, lock->key_len) == 0;
 }
 
-/* A process that was waiting for a lock when it was paused is still granted that lock. The recovery's own keys are left
+/* Returns whether a process of the paused command holds a lock that somebody else wants. That can happen because a
+ * process that was waiting for a lock when it was paused is still granted that lock. The recovery's own keys are left
  * out, because the command is shown as their holder. */
 static bool command_is_in_the_way(const struct permit_recovery *r)
 {
@@ -112,9 +113,12 @@ static void ask(struct permit_recovery *r, uint64_t now_ms)
 	const struct wanted *w = &r->semaphore;
 	struct paxshm_acquire how = { .size = sizeof(how), .flags = PAXSHM_ASYNC };
 	struct paxshm_grant grant = PAXSHM_INIT(grant);
-	int rc = r->turn ? paxshm_semaphore_ref(w->s, w->key, strlen(w->key), w->limit, &r->request)
-			 : paxshm_lock_ref(w->s, r->turn_key, strlen(r->turn_key), &r->request);
+	int rc;
 
+	if (r->turn)
+		rc = paxshm_semaphore_ref(w->s, w->key, strlen(w->key), w->limit, &r->request);
+	else
+		rc = paxshm_lock_ref(w->s, r->turn_key, strlen(r->turn_key), &r->request);
 	if (rc == 0)
 		rc = paxshm_lock_acquire(r->request, &how, &grant);
 	if (rc == 0)

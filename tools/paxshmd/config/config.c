@@ -179,7 +179,7 @@ static int take_priority(const char *word, enum priority *ret)
 
 	for (size_t i = 0; i < ARRAY_LEN(names); i++)
 		if (!strcasecmp(word, names[i])) {
-			*ret = (uint8_t)i;
+			*ret = (enum priority)i;
 			return 0;
 		}
 	return -EINVAL;
