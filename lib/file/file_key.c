@@ -102,7 +102,8 @@ int file_key_remember(const char *path)
 	struct head *head = head_find(hash);
 
 	if (!head) {
-		if (!(head = calloc(1, sizeof(*head) + len + 1)))
+		head = calloc(1, sizeof(*head) + len + 1);
+		if (!head)
 			return -ENOMEM;
 		head->hash = hash;
 		snprintf(head->text, len + 1, "%.*s", (int)len, path);

@@ -18,11 +18,13 @@ static const uint32_t network_types[] = { NFS_SUPER_MAGIC, 0x0bd00bd0, 0x4750465
 /* Describes the file, or else its nearest ancestor that exists. */
 static bool look(const char *path, struct stat *st, struct statfs *fs)
 {
-	char existing[PATH_MAX], *slash;
+	char existing[PATH_MAX];
 
 	snprintf(existing, sizeof(existing), "%s", path);
 	while (stat(existing, st) || statfs(existing, fs)) {
-		if (!(slash = strrchr(existing, '/')))
+		char *slash = strrchr(existing, '/');
+
+		if (!slash)
 			return false;
 		*slash = '\0';
 	}

@@ -54,9 +54,11 @@ static bool has_locks(const struct mount_entry *e, enum mount_kind kind)
 /* Hashes name by name, so that it does not matter where one part of a path ends and the next begins. */
 static uint64_t hash_names(uint64_t hash, const char *path, size_t len)
 {
-	for (size_t at = 0, name_len; at < len; at += name_len + 1)
-		if ((name_len = strcspn(path + at, "/")))
+	for (size_t at = 0, name_len; at < len; at += name_len + 1) {
+		name_len = strcspn(path + at, "/");
+		if (name_len)
 			hash = hash_bytes(hash, path + at, name_len);
+	}
 	return hash;
 }
 
@@ -64,11 +66,13 @@ static uint64_t hash_names(uint64_t hash, const char *path, size_t len)
  * BeeGFS mounts have one source, and so have those of a FUSE program that sets none. */
 static uint64_t place_of_source(const struct mount_entry *e, enum mount_kind kind)
 {
-	const char *configuration = strstr(e->super_options, ",cfgFile="), *subtype = strchr(e->type, '.');
+	const char *configuration = strstr(e->super_options, ",cfgFile=");
+	const char *subtype = strchr(e->type, '.');
+	bool is_fuse_without_source = !strcmp(e->source, "/dev/fuse") || (subtype && !strcmp(e->source, subtype + 1));
 
 	if (configuration)
 		return hash_bytes(0, configuration + 1, strcspn(configuration + 1, ","));
-	if (kind == MOUNT_LOCAL || !strcmp(e->source, "/dev/fuse") || (subtype && !strcmp(e->source, subtype + 1)))
+	if (kind == MOUNT_LOCAL || is_fuse_without_source)
 		return hash_mix(e->device);
 	return hash_names(0, e->source, strlen(e->source));
 }
@@ -102,6 +106,16 @@ static struct mount describe(const struct mount_entry *e)
 			       .source = source };
 }
 
+static bool is_entry_of_directory(const char *point, const char *path, size_t directory_len)
+{
+	return !strncmp(point, path, directory_len) && !strchr(point + directory_len, '/');
+}
+
+static bool lies_below(const char *path, const char *point, size_t point_len)
+{
+	return !strncmp(path, point, point_len) && (path[point_len] == '\0' || path[point_len] == '/');
+}
+
 /* Finds the longest mount point that begins the path, whose directory has `directory_len` bytes with its slash. It then
  * gives the list, which may be NULL, to mount_list_keep(). */
 static struct finding look_up(struct mount_list *list, const char *path, size_t directory_len)
@@ -115,9 +129,9 @@ static struct finding look_up(struct mount_list *list, const char *path, size_t 
 		const struct mount_entry *e = &list->mounts[i].entry;
 		size_t len = point_len_of(e);
 
-		if (len && !strncmp(e->point, path, directory_len) && !strchr(e->point + directory_len, '/'))
+		if (len && is_entry_of_directory(e->point, path, directory_len))
 			found.is_for_directory = false;
-		if (len < longest_len || strncmp(path, e->point, len) != 0 || (path[len] && path[len] != '/'))
+		if (len < longest_len || !lies_below(path, e->point, len))
 			continue;
 		longest = e;
 		longest_len = len;

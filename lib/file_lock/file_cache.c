@@ -19,24 +19,38 @@ static uint64_t refreshed_streaks[REMEMBERED]; /* the same for streaks, by the h
 /* Returns the first token of the delegation, or 0 if the agent granted a shared lock or a permit without a gate. */
 static uint64_t base_of(const struct paxshm_lock_handle *l)
 {
-	return l->mode == PAXSHM_EX || l->note ? atom_load_relaxed(&l->terms->base) : 0;
+	bool has_gate = l->mode == PAXSHM_EX || l->note;
+
+	return has_gate ? atom_load_relaxed(&l->terms->base) : 0;
 }
 
-/* Only the agent's grant names the streak, and a later acquisition at the gate may belong to another one. */
+/* Returns the streak of the present acquisition, or 0 if it is unknown. Only the agent's grant names a streak, and a
+ * later acquisition at the gate may belong to another one. */
 static uint64_t streak_of(const struct paxshm_lock_handle *l)
 {
 	return l->streak_token == atom_load_relaxed(&l->token) ? l->streak : 0;
 }
 
-/* Returns a number that changes if a later key of the file was held without this one, or through another service, or 0
- * if that is unknown. Another path of this host, which may have a cache of its own, uses tokens of that key only. */
+/* Returns how many tokens this host had used in the present delegation before it got the handle's. */
+static uint64_t tokens_used(const struct paxshm_lock_handle *l)
+{
+	return l->token - base_of(l);
+}
+
+/* Returns a number that changes if a later key of the file was held without the handle's own key, or if another service
+ * has held the file. It returns 0 if that is unknown. A holder on this host who uses another path may have a cache of
+ * its own. That holder uses tokens of the later key only, and so increases that key's lead. */
 static uint64_t others_of(const struct paxshm_lock_handle *l, const struct paxshm_lock_handle *later,
 			  uint64_t (*id_of)(const struct paxshm_lock_handle *))
 {
-	uint64_t id = id_of(later),
-		 lead = l->mode == PAXSHM_EX ? later->token - base_of(later) - (l->token - base_of(l)) : 0;
+	uint64_t id = id_of(later);
+	uint64_t lead = 0;
 
-	return id ? hash_mix(id ^ hash_mix(lead ^ l->file->range.stamp)) : 0;
+	if (!id)
+		return 0;
+	if (l->mode == PAXSHM_EX)
+		lead = tokens_used(later) - tokens_used(l);
+	return hash_mix(id ^ hash_mix(lead ^ l->file->range.stamp));
 }
 
 /* Combines two ids, of which 0 is unknown. */
@@ -56,7 +70,9 @@ static uint64_t record_of(const struct paxshm_lock_handle *l, uint64_t (*id_of)(
 		id = combine(id, others_of(l, l->file->link->key, id_of));
 	if (id && l->is_plain)
 		id = hash_mix(id);
-	return id ? hash_bytes(hash_mix(l->session->serial) ^ id, l->key, l->key_len) & ~(uint64_t)FLAGS : 0;
+	if (!id)
+		return 0;
+	return hash_bytes(hash_mix(l->session->serial) ^ id, l->key, l->key_len) & ~(uint64_t)FLAGS;
 }
 
 /* Returns false if a plain key names no file. The handle of a private job has no `file`. */
@@ -64,12 +80,15 @@ static bool resolve(const struct paxshm_lock_handle *l, const char *written, cha
 {
 	if (l->is_plain)
 		return path_resolve_existing((const char *)l->key, ret) == 0;
-	if (l->file || path_resolve(written, ret) < 0)
-		snprintf(ret, PATH_MAX, "%s", l->file ? l->file->path : written);
+	if (l->file)
+		snprintf(ret, PATH_MAX, "%s", l->file->path);
+	else if (path_resolve(written, ret) < 0)
+		snprintf(ret, PATH_MAX, "%s", written);
 	return true;
 }
 
-/* `written` is the result of file_key_path(), unless the key is plain. */
+/* Discards what this host has cached of the file, and returns the flags. `written` is the result of file_key_path(),
+ * unless the key is plain. */
 static uint64_t refresh(const struct paxshm_lock_handle *l, const char *written)
 {
 	char path[PATH_MAX];
@@ -83,7 +102,9 @@ static uint64_t refresh(const struct paxshm_lock_handle *l, const char *written)
 	if (!(properties & FS_KEEPS_PAGES))
 		return 0;
 	file_system_drop_pages(path);
-	if (!(properties & FS_COMPARES_TIMES) || (l->mode != PAXSHM_EX && !l->limit))
+	bool only_reads = l->mode != PAXSHM_EX && !l->limit;
+
+	if (!(properties & FS_COMPARES_TIMES) || only_reads)
 		return WRITES_BACK;
 	file_system_await_tick();
 	return WRITES_BACK | HAS_TICKED;
@@ -110,9 +131,12 @@ void file_cache_refresh(struct paxshm_lock_handle *l)
 	char path[PATH_MAX];
 
 	l->is_plain = !file_key_path(key, l->key_len, path);
-	if (l->is_name || l->is_auxiliary || (l->is_plain && !file_key_may_be_path(key, l->key_len)))
+	if (l->is_name || l->is_auxiliary)
 		return;
-	uint64_t *entry = &refreshed[l->gate % REMEMBERED], last = atom_load_acquire(entry);
+	if (l->is_plain && !file_key_may_be_path(key, l->key_len))
+		return;
+	uint64_t *entry = &refreshed[l->gate % REMEMBERED];
+	uint64_t last = atom_load_acquire(entry);
 	uint64_t delegation = record_of(l, base_of);
 
 	if (!delegation || (last & ~(uint64_t)FLAGS) != delegation) {
@@ -127,7 +151,8 @@ void file_cache_refresh(struct paxshm_lock_handle *l)
 
 void file_cache_refresh_if_due(struct paxshm_lock_handle *l)
 {
-	uint64_t heads = file_key_heads, now = base_of(l) ? base_of(l) + heads : 0;
+	uint64_t heads = file_key_heads;
+	uint64_t now = base_of(l) ? base_of(l) + heads : 0; /* the sum that file_cache_refresh_is_due() compares */
 
 	if (!now || now != l->refreshed || l->file)
 		file_cache_refresh(l);

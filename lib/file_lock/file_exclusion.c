@@ -12,7 +12,10 @@ static int create(struct paxshm_lock_handle *l)
 {
 	struct file_exclusion *x = calloc(1, sizeof(*x));
 
-	if (!x || !(x->second = handle_new(l->session, (char[PLACE_KEY_LEN]){ 0 }, PLACE_KEY_LEN, 0))) {
+	if (!x)
+		return -ENOMEM;
+	x->second = handle_new(l->session, (char[PLACE_KEY_LEN]){ 0 }, PLACE_KEY_LEN, 0);
+	if (!x->second) {
 		free(x);
 		return -ENOMEM;
 	}
@@ -76,27 +79,36 @@ int file_exclusion_locate(struct paxshm_lock_handle *l)
 	return 0;
 }
 
-/* A file server ends the locks of a node that was cut off, although the pool may have kept its keys. */
-int file_exclusion_check(struct paxshm_lock_handle *l, int state)
+/* Takes the byte-range locks again after a suspension, because a file server ends the locks of a node that was cut off,
+ * although the pool may have kept its keys. Only the thread that has acquired the lock does so. */
+static void renew_after_suspension(struct paxshm_lock_handle *l)
 {
 	struct file_exclusion *x = l->file;
 	struct paxshm_session *s = l->session;
 
+	pthread_mutex_lock(&s->mutex);
+	bool is_held_by_this_thread = l->depth && !l->busy && l->acquirer == bias_this_thread();
+
+	if (is_held_by_this_thread && x->range.holds) {
+		l->busy = true;
+		pthread_mutex_unlock(&s->mutex);
+		if (file_range_renew(l, false))
+			atom_store_relaxed(&x->is_lost, true);
+		atom_store_relaxed(&x->was_suspended, false);
+		pthread_mutex_lock(&s->mutex);
+		l->busy = false;
+	}
+	pthread_mutex_unlock(&s->mutex);
+}
+
+int file_exclusion_check(struct paxshm_lock_handle *l, int state)
+{
+	struct file_exclusion *x = l->file;
+
 	if (state == -ENETUNREACH)
 		atom_store_relaxed(&x->was_suspended, true);
-	if (state == 0 && atom_load_relaxed(&x->was_suspended)) {
-		pthread_mutex_lock(&s->mutex);
-		if (l->depth && !l->busy && l->acquirer == bias_this_thread() && x->range.holds) {
-			l->busy = true;
-			pthread_mutex_unlock(&s->mutex);
-			if (file_range_renew(l, false))
-				atom_store_relaxed(&x->is_lost, true);
-			atom_store_relaxed(&x->was_suspended, false);
-			pthread_mutex_lock(&s->mutex);
-			l->busy = false;
-		}
-		pthread_mutex_unlock(&s->mutex);
-	}
+	if (state == 0 && atom_load_relaxed(&x->was_suspended))
+		renew_after_suspension(l);
 	return atom_load_relaxed(&x->is_lost) ? -ESTALE : state;
 }
 
@@ -125,7 +137,8 @@ void file_exclusion_put_later_keys(struct paxshm_lock_handle *l, bool is_undone)
 	atom_store_relaxed(&x->keys, 0u);
 }
 
-/* The byte-range locks go first, because this service's next holder would take a holder file for its own. */
+/* The byte-range locks are released before the keys. Otherwise this service's next holder could find the holder file,
+ * and take it for its own, just before this holder removes it. */
 int file_exclusion_release(struct paxshm_lock_handle *l, bool is_undone)
 {
 	struct file_exclusion *x = l->file;

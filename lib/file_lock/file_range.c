@@ -29,20 +29,27 @@ static int decide(const struct paxshm_lock_handle *l, uint64_t period)
 	const struct paxshm_session *s = l->session;
 	const char *path = l->file->path;
 	uint64_t question = hash_bytes(hash_mix(s->serial) ^ period, path, (size_t)(strrchr(path, '/') - path));
-	uint64_t *entry = &known[question % DIRECTORIES], last = atom_load_relaxed(entry);
+	uint64_t *entry = &known[question % DIRECTORIES];
+	uint64_t last = atom_load_relaxed(entry);
 	struct lock_service service = files_service(s);
 
-	if ((last ^ question) <= NEED_BITS)
+	if ((last & ~NEED_BITS) == (question & ~NEED_BITS))
 		return (int)(last & NEED_BITS);
 	int rc = pool_file_decide(path, &service, obstacle.why);
 
 	l->file->is_path_refreshed = rc == RANGE_NEEDLESS;
-	if (rc == RANGE_UNMARKED)
-		rc = files_check_unmarked(s, path) ?: RANGE_NEEDLESS;
-	else if (rc == -EHOSTDOWN)
+	if (rc == -EHOSTDOWN)
 		strerror_set_files_failure(REASON_OTHER, obstacle.why);
-	if (rc >= 0)
-		atom_store_relaxed(entry, (question & ~NEED_BITS) | (unsigned)rc);
+	if (rc < 0)
+		return rc;
+	if (rc == RANGE_UNMARKED) {
+		int refusal = files_check_unmarked(s, path);
+
+		if (refusal)
+			return refusal;
+		rc = RANGE_NEEDLESS;
+	}
+	atom_store_relaxed(entry, (question & ~NEED_BITS) | (unsigned)rc);
 	return rc;
 }
 
@@ -66,7 +73,8 @@ static int update_need(const struct paxshm_lock_handle *l)
 
 /* ---- taking them ---- */
 
-/* Permits exclude all holders of other services, whose number nobody can count. */
+/* The holder of a permit excludes all holders in other services, because no service can count the permits of
+ * another. */
 static struct range_request request_for(const struct paxshm_lock_handle *l, uint32_t mode)
 {
 	return (struct range_request){ .path = l->file->path,
@@ -91,19 +99,23 @@ static int acquire(struct range_request request, struct range_lock *lock)
 {
 	int rc = range_lock_acquire(&request, lock, &obstacle);
 
-	if (rc == -EHOSTDOWN || rc == -EBUSY)
-		strerror_set_files_failure(rc == -EBUSY ? REASON_HELD_ELSEWHERE : REASON_OTHER, obstacle.why);
+	if (rc == -EBUSY)
+		strerror_set_files_failure(REASON_HELD_ELSEWHERE, obstacle.why);
+	else if (rc == -EHOSTDOWN)
+		strerror_set_files_failure(REASON_OTHER, obstacle.why);
 	return rc;
 }
 
-/* Says why a wait is long. Even a quiet one names an obstacle that may never go away. The threads of a
+/* Says why a wait is long. An obstacle that may never go away is named even if warnings are silenced. The threads of a
  * process print only one line for a file. */
 static void explain(const struct paxshm_lock_handle *l)
 {
 	static uint64_t last_place;
 	char key[ESCAPED_MAX];
 
-	if (turn_waited_ns(&l->file->turn) < QUIET_NS || (batch_warnings_silenced() && !obstacle.may_last))
+	if (turn_waited_ns(&l->file->turn) < QUIET_NS)
+		return;
+	if (batch_warnings_silenced() && !obstacle.may_last)
 		return;
 	if (atom_exchange_seq_cst(&last_place, l->partner) != l->partner)
 		print_error("paxshm: waiting for %s: %s\n", escape_key(l->key, l->key_len, key), obstacle.why);
@@ -117,7 +129,9 @@ static int take(struct paxshm_lock_handle *l, const struct paxshm_acquire *how)
 	if (rc)
 		return rc;
 	turn_end(&x->turn);
-	return x->range.holds ? 0 : files_check_unmarked(l->session, x->path);
+	if (!x->range.holds) /* No shared lock file exists, and none can be created. */
+		return files_check_unmarked(l->session, x->path);
+	return 0;
 }
 
 int file_range_try(struct paxshm_lock_handle *l, const struct paxshm_acquire *how)
@@ -135,11 +149,13 @@ int file_range_try(struct paxshm_lock_handle *l, const struct paxshm_acquire *ho
 		explain(l);
 	if (rc == -ENOLCK)
 		return files_refuse_job();
-	return rc == -ENOSPC ? -EDQUOT : rc; /* callers would interpret -ENOSPC as a full lock table */
+	if (rc == -ENOSPC) /* Callers would interpret this number as a full lock table. */
+		return -EDQUOT;
+	return rc;
 }
 
-/* Without the keys, a writer must take nothing, because its own service may have a holder. A reader's lock harms
- * nobody, and only taking it tells other readers from a writer. */
+/* A writer only tests, because without the keys it could get in the way of a holder of its own service. A reader takes
+ * its lock for a moment: that harms nobody, and a test could not tell other readers from a writer. */
 bool file_range_is_busy(const struct paxshm_lock_handle *l, const struct paxshm_acquire *how)
 {
 	struct range_request request = request_of_acquire(l, how);

@@ -22,17 +22,22 @@ static struct file_step ask_first(struct paxshm_lock_handle *l)
 /* Only the agent's grant names a streak (file_cache.h), so the agent grants all keys or none. */
 static struct file_step ask_later(const struct paxshm_lock_handle *l, struct paxshm_lock_handle *key)
 {
-	return (struct file_step){ .kind = FILE_ASK, .key = key, .by_agent = l->streak && l->streak_token == l->token };
+	bool first_has_streak = l->streak && l->streak_token == l->token;
+
+	return (struct file_step){ .kind = FILE_ASK, .key = key, .by_agent = first_has_streak };
 }
 
 static void count_granted_key(struct paxshm_lock_handle *l)
 {
 	struct file_exclusion *x = l->file;
 
-	if (x->step.key == l)
-		x->second->partner = l->mode == PAXSHM_EX || l->note ? l->gate : 0;
-	else if (x->step.key != x->second)
+	if (x->step.key == l) {
+		bool has_gate = l->mode == PAXSHM_EX || l->note;
+
+		x->second->partner = has_gate ? l->gate : 0;
+	} else if (x->step.key != x->second) {
 		x->link->is_granted = true;
+	}
 	atom_store_relaxed(&x->keys, x->keys + 1);
 	handle_withhold(l, (uint8_t)x->keys);
 }
@@ -55,8 +60,10 @@ static int look_for_links(const struct paxshm_lock_handle *l)
 
 	if (x->link || x->single_link_period == period)
 		return 0;
-	uint64_t inode = path_facts_have(PATH_HAS_NO_OTHER_LINK, x->path, period) ? 0 : link_key_inode(x->path);
+	uint64_t inode = 0;
 
+	if (!path_facts_have(PATH_HAS_NO_OTHER_LINK, x->path, period))
+		inode = link_key_inode(x->path);
 	if (!inode) {
 		path_facts_add(PATH_HAS_NO_OTHER_LINK, x->path, period);
 		x->single_link_period = period;
@@ -91,7 +98,7 @@ static struct file_step begin_anew(struct paxshm_lock_handle *l)
 	return pause_without_keys(l->file);
 }
 
-/* It keeps its turn, because it goes on waiting for the other service. */
+/* Gives the keys back, but keeps the mark in the shared lock file, because the wait for the other service goes on. */
 static struct file_step wait_behind_other(struct paxshm_lock_handle *l)
 {
 	put_keys(l);
@@ -118,9 +125,21 @@ static struct file_step hold(struct paxshm_lock_handle *l)
 static int state_of_keys(const struct paxshm_lock_handle *l)
 {
 	const struct file_exclusion *x = l->file;
-	int state = handle_state(l) ?: handle_state(x->second);
+	int state = handle_state(l);
 
-	return state == 0 && x->link ? handle_state(x->link->key) : state;
+	if (state == 0)
+		state = handle_state(x->second);
+	if (state == 0 && x->link)
+		state = handle_state(x->link->key);
+	return state;
+}
+
+static struct file_step pause_with_keys(struct file_exclusion *x)
+{
+	uint64_t pause_ns = file_range_pause_ns(x->refusals);
+
+	x->refusals++;
+	return (struct file_step){ .kind = FILE_PAUSE, .until_ns = sys_now_ns() + pause_ns };
 }
 
 static struct file_step try_ranges(struct paxshm_lock_handle *l, const struct paxshm_acquire *how)
@@ -138,12 +157,14 @@ static struct file_step try_ranges(struct paxshm_lock_handle *l, const struct pa
 	if (rc != -EBUSY)
 		return fail(l, rc);
 	if (x->refusals < FILE_RANGE_REFUSALS)
-		return (struct file_step){ .kind = FILE_PAUSE,
-					   .until_ns = sys_now_ns() + file_range_pause_ns(x->refusals++) };
-	return how->flags & PAXSHM_NOWAIT ? fail(l, rc) : wait_behind_other(l);
+		return pause_with_keys(x);
+	if (how->flags & PAXSHM_NOWAIT)
+		return fail(l, rc);
+	return wait_behind_other(l);
 }
 
-/* Without a lease it asks for the key, because that request reports the outage or waits for its end. */
+/* A waiter behind another service asks for its key only when the file seems free. If the host has no lease, it asks at
+ * once, because that request reports the outage or waits for its end. */
 static struct file_step after_pause_without_keys(struct paxshm_lock_handle *l, const struct paxshm_acquire *how)
 {
 	const struct paxshm_session *s = l->session;

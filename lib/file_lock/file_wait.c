@@ -27,8 +27,11 @@ static int carry_out(struct paxshm_lock_handle *l, const struct paxshm_acquire *
 {
 	const struct file_step *step = &l->file->step;
 
-	if (step->kind != FILE_ASK)
-		return how->flags & PAXSHM_ASYNC ? LOCAL_WAIT_ASK : sleep_until(l->session, step->until_ns, wait_limit);
+	if (step->kind != FILE_ASK) {
+		if (how->flags & PAXSHM_ASYNC)
+			return LOCAL_WAIT_ASK;
+		return sleep_until(l->session, step->until_ns, wait_limit);
+	}
 	struct paxshm_acquire options = file_sequence_options(l, how);
 	uint64_t *stamps = step->key == l ? got->stamp_ns : NULL;
 

@@ -12,13 +12,24 @@ ALWAYS_INLINE enum local_lock take(struct paxshm_lock_handle *l, uint32_t mode, 
 	return local_lock_known(l) ? local_lock_take(l) : LOCAL_LOCK_NOT;
 }
 
-/* Follows up on take(), which may have to wait for room in the ring. */
+/* Finishes what take() has begun, outside the bias, because it may have to wait for room in the ring. It releases the
+ * key unless the caller `keeps` it, and reports the gate to the agent if take() has asked for that. */
 static void settle(struct paxshm_lock_handle *l, enum local_lock got, uint32_t gate, bool keeps)
 {
 	l->died |= got == LOCAL_LOCK_VOID; /* so it goes back to the agent */
 	if (got != LOCAL_LOCK_NOT && !keeps)
 		lock_put_key(l, true);
 	call_report_gate(l->session, gate, (struct wait_limit){ .deadline_ns = 0 });
+}
+
+/* Returns whether the cache is still valid for a handle that has just taken both keys. A holder at another path of this
+ * host would have changed the lead of the second gate's count. */
+ALWAYS_INLINE bool is_cache_valid(const struct paxshm_lock_handle *l, const struct file_exclusion *x,
+				  const struct paxshm_lock_handle *second, uint32_t mode)
+{
+	if (file_cache_refresh_is_due(l) || file_cache_refresh_is_due(second))
+		return false;
+	return mode != PAXSHM_EX || second->gate_count - l->gate_count == x->lead;
 }
 
 enum local_lock file_warm_acquire(struct paxshm_lock_handle *l, uint32_t mode, struct paxshm_grant *grant)
@@ -37,8 +48,7 @@ enum local_lock file_warm_acquire(struct paxshm_lock_handle *l, uint32_t mode, s
 	uint32_t gates[2] = { 0 };
 	enum local_lock got = take(l, mode, &gates[0]);
 	enum local_lock also = got == LOCAL_LOCK_OWNED ? take(second, mode, &gates[1]) : LOCAL_LOCK_NOT;
-	bool owned = also == LOCAL_LOCK_OWNED && !file_cache_refresh_is_due(l) && !file_cache_refresh_is_due(second) &&
-		     (mode != PAXSHM_EX || second->gate_count - l->gate_count == x->lead);
+	bool owned = also == LOCAL_LOCK_OWNED && is_cache_valid(l, x, second, mode);
 
 	if (owned) {
 		atom_store_relaxed(&x->keys, 2u);
@@ -47,7 +57,9 @@ enum local_lock file_warm_acquire(struct paxshm_lock_handle *l, uint32_t mode, s
 		if (grant)
 			local_lock_describe(l, grant);
 	}
-	if (!unlikely(!owned || gates[0] || gates[1])) {
+	bool must_settle = !owned || gates[0] || gates[1];
+
+	if (!unlikely(must_settle)) {
 		atom_store_release(&l->depth, 1u); /* pairs with the acquire in paxshm_lock_check() */
 		bias_leave(&l->bias);
 		return LOCAL_LOCK_OWNED;
@@ -62,7 +74,26 @@ enum local_lock file_warm_acquire(struct paxshm_lock_handle *l, uint32_t mode, s
 	return got == LOCAL_LOCK_VOID ? LOCAL_LOCK_VOID : LOCAL_LOCK_NOT;
 }
 
-/* The key goes first here, so that nothing has changed if a waiter keeps it from being freed at once. */
+/* Returns whether the handle has only its two keys, and a lease under which it can release them at their gates. */
+ALWAYS_INLINE bool can_release_at_gates(const struct paxshm_lock_handle *l, struct paxshm_session *s)
+{
+	if (unlikely(l->file->range.holds || l->file->link || session_ended(s)))
+		return false;
+	return lease_valid_by_second(s->tables, l->incarnation, lease_second());
+}
+
+/* Begins the release: it frees the gate of an exclusive holder's own key. A reader's shares are left later, which
+ * cannot fail if both are noted. Returns false if nothing has changed, and the slow path must do the release. */
+ALWAYS_INLINE bool begin_release(struct paxshm_lock_handle *l, const struct paxshm_lock_handle *second,
+				 bool is_exclusive)
+{
+	if (is_exclusive)
+		return local_lock_free_gate(l);
+	return l->note && second->note;
+}
+
+/* Unlike the slow path, this releases the handle's own key first. So nothing has changed yet if a waiter keeps that key
+ * from being freed at once. */
 bool file_warm_release(struct paxshm_lock_handle *l)
 {
 	struct file_exclusion *x = l->file;
@@ -70,9 +101,7 @@ bool file_warm_release(struct paxshm_lock_handle *l)
 	struct paxshm_session *s = l->session;
 	bool is_exclusive = l->mode == PAXSHM_EX;
 
-	if (unlikely(x->range.holds || x->link || session_ended(s) ||
-		     !lease_valid_by_second(s->tables, l->incarnation, lease_second()) ||
-		     !(is_exclusive ? local_lock_free_gate(l) : l->note && second->note))) {
+	if (unlikely(!can_release_at_gates(l, s) || !begin_release(l, second, is_exclusive))) {
 		bias_leave(&l->bias);
 		return false;
 	}

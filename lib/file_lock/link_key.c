@@ -54,7 +54,10 @@ static struct link_key *create(const struct paxshm_lock_handle *l, uint64_t inod
 	uint8_t key[PLACE_KEY_LEN];
 
 	file_key_of_place(inode, key);
-	if (!link || !(link->key = handle_new(l->session, key, sizeof(key), 0))) {
+	if (!link)
+		return NULL;
+	link->key = handle_new(l->session, key, sizeof(key), 0);
+	if (!link->key) {
 		free(link);
 		return NULL;
 	}

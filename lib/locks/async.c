@@ -42,6 +42,20 @@ static void unpost(struct paxshm_session *s, unsigned slot)
 	s->async.acquires[slot].in_outbox = false;
 }
 
+/* Makes the request for the handle's key or, with the lock of a file, for the key of its present step. */
+static void make_request(const struct async_acquire *a, struct ring_request *ret)
+{
+	const struct paxshm_lock_handle *l = a->handle;
+
+	if (l->file) {
+		struct paxshm_acquire how = file_sequence_options(l, &a->how);
+
+		agent_grant_request(l->file->step.key, &how, how.mode, ret);
+	} else {
+		agent_grant_request(l, &a->how, a->how.mode, ret);
+	}
+}
+
 static bool send_first(struct paxshm_session *s)
 {
 	unsigned slot = slot_queue_first(&s->async.outbox);
@@ -51,10 +65,7 @@ static bool send_first(struct paxshm_session *s)
 	if (ring_room(s->rings) <= RING_RESERVE)
 		return false;
 	if (a->stage == ASYNC_UNSENT) {
-		const struct paxshm_lock_handle *l = a->handle;
-		struct paxshm_acquire how = l->file ? file_sequence_options(l, &a->how) : a->how;
-
-		agent_grant_request(l->file ? l->file->step.key : l, &how, how.mode, &request);
+		make_request(a, &request);
 		request.call = slot;
 	} else {
 		request = call_cancel_request(slot, a->withdrawn);
@@ -108,44 +119,56 @@ static void flush_new(struct paxshm_session *s)
 
 /* ---- beginning and withdrawing ---- */
 
-int async_begin(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, uint32_t mode)
+/* Prepares the watch over the agent, and its notification of answers, for one more acquire. */
+static void count_in_flight(struct paxshm_session *s)
+{
+	struct async_acquires *all = &s->async;
+
+	if (!all->count) {
+		all->agent = (struct agent_seen){ 0 };
+		all->agent_hangs = false;
+		all->probe_ns = all->active_ns + PROBE_NS;
+	}
+	atom_store_relaxed(&all->count, all->count + 1);
+	if (!all->armed)
+		ring_watch(s->rings, RING_WATCH_ANSWERS);
+	all->armed = true;
+}
+
+static void begin_in_slot(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, uint32_t mode, unsigned slot)
 {
 	struct paxshm_session *s = l->session;
 	struct async_acquires *all = &s->async;
+	struct async_acquire *a = &all->acquires[slot];
+
+	*a = (struct async_acquire){ .handle = l, .how = *how };
+	a->how.mode = mode;
+	a->due_ns = how->deadline_ns ? how->deadline_ns : NEVER;
+	l->async_slot = (uint16_t)(slot + 1);
+	/* Forgetting the gate keeps the handle off the uncontended path, which does not check `busy`. */
+	local_lock_set_gate(l, 0, 0);
+	all->active_ns = sys_now_ns();
+	a->notice = (struct wait_notice){ .session = s, .key = l->key, .key_len = l->key_len, .is_name = l->is_name };
+	/* The program's first, immediate call must not count as a second of waiting. */
+	a->notice.next_look_ns = all->active_ns + PROBE_NS;
+	count_in_flight(s);
+	post(s, slot);
+	flush_new(s);
+	wake_by(s, MIN(a->due_ns, all->active_ns + PROBE_NS));
+}
+
+int async_begin(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, uint32_t mode)
+{
+	struct paxshm_session *s = l->session;
+	int slot = -ENOTCONN;
 
 	pthread_mutex_lock(&s->mutex);
 	/* Checking the socket costs a system call. That is skipped while other acquires are in flight, because
 	 * paxshm_next_event() then checks it regularly. */
-	int slot = all->count || session_has_socket(s) ? call_reserve(s) : -ENOTCONN;
-
-	if (slot >= 0) {
-		struct async_acquire *a = &all->acquires[slot];
-
-		*a = (struct async_acquire){ .handle = l, .how = *how };
-		a->how.mode = mode;
-		a->due_ns = how->deadline_ns ? how->deadline_ns : NEVER;
-		l->async_slot = (uint16_t)(slot + 1);
-		/* Forgetting the gate keeps the handle off the uncontended path, which does not check `busy`. */
-		local_lock_set_gate(l, 0, 0);
-		all->active_ns = sys_now_ns();
-		a->notice = (struct wait_notice){
-			.session = s, .key = l->key, .key_len = l->key_len, .is_name = l->is_name
-		};
-		/* The program's first, immediate call must not count as a second of waiting. */
-		a->notice.next_look_ns = all->active_ns + PROBE_NS;
-		if (!all->count) {
-			all->agent = (struct agent_seen){ 0 };
-			all->agent_hangs = false;
-			all->probe_ns = all->active_ns + PROBE_NS;
-		}
-		atom_store_relaxed(&all->count, all->count + 1);
-		if (!all->armed)
-			ring_watch(s->rings, RING_WATCH_ANSWERS);
-		all->armed = true;
-		post(s, (unsigned)slot);
-		flush_new(s);
-		wake_by(s, MIN(a->due_ns, all->active_ns + PROBE_NS));
-	}
+	if (s->async.count || session_has_socket(s))
+		slot = call_reserve(s);
+	if (slot >= 0)
+		begin_in_slot(l, how, mode, (unsigned)slot);
 	bool waited = s->turn_waiters;
 	pthread_mutex_unlock(&s->mutex);
 	if (waited)
@@ -210,6 +233,22 @@ static bool has_work(const struct paxshm_session *s)
 	return s->async.count || (s->async.active_ns && (s->calls.owed || s->calls.unanswered));
 }
 
+/* Ends the acquire's pause, or withdraws it at its deadline. The timer is set for whichever of these is still ahead. */
+static void tend_acquire(struct paxshm_session *s, unsigned slot, uint64_t now_ns)
+{
+	struct async_acquires *all = &s->async;
+	struct async_acquire *a = &all->acquires[slot];
+
+	wait_notice_look(&a->notice);
+	if (a->stage == ASYNC_PARKED && now_ns >= a->pause_ns)
+		make_due(s, slot);
+	else if (a->stage == ASYNC_PARKED)
+		all->timer_ns = MIN(all->timer_ns, a->pause_ns);
+	if (!a->withdrawn && now_ns >= a->due_ns)
+		withdraw(s, slot, -ETIMEDOUT);
+	all->timer_ns = MIN(all->timer_ns, a->due_ns);
+}
+
 uint64_t async_tend(struct paxshm_session *s)
 {
 	struct async_acquires *all = &s->async;
@@ -219,26 +258,17 @@ uint64_t async_tend(struct paxshm_session *s)
 	if (!all->armed) {
 		/* The timer keeps running for a while after the last acquire, so that the next one need not wake the
 		 * program to set it. */
-		all->timer_ns = all->active_ns && now_ns < all->active_ns + PROBE_NS ? now_ns + PROBE_NS : NEVER;
+		bool was_active_lately = all->active_ns && now_ns < all->active_ns + PROBE_NS;
+
+		all->timer_ns = was_active_lately ? now_ns + PROBE_NS : NEVER;
 		return all->timer_ns;
 	}
 	ring_watch(s->rings, RING_WATCH_ANSWERS);
 	call_take_answers(s);
 	all->timer_ns = now_ns + PROBE_NS;
-	for (unsigned slot = 0; slot < RING_CALLS; slot++) {
-		struct async_acquire *a = &all->acquires[slot];
-
-		if (!a->handle)
-			continue;
-		wait_notice_look(&a->notice);
-		if (a->stage == ASYNC_PARKED && now_ns >= a->pause_ns)
-			make_due(s, slot);
-		else if (a->stage == ASYNC_PARKED)
-			all->timer_ns = MIN(all->timer_ns, a->pause_ns);
-		if (!a->withdrawn && now_ns >= a->due_ns)
-			withdraw(s, slot, -ETIMEDOUT);
-		all->timer_ns = MIN(all->timer_ns, a->due_ns);
-	}
+	for (unsigned slot = 0; slot < RING_CALLS; slot++)
+		if (all->acquires[slot].handle)
+			tend_acquire(s, slot, now_ns);
 	if (now_ns >= all->probe_ns) {
 		all->agent_hangs = call_agent_hangs(s, &all->agent);
 		all->probe_ns = now_ns + PROBE_NS;
@@ -334,7 +364,9 @@ static enum async_outcome follow_sequence(struct paxshm_session *s, unsigned slo
 
 	if (has_ended || a->withdrawn) {
 		struct ring_completion answer = s->calls.slots[slot].answer;
-		int rc = has_ended && a->withdrawn != -ECANCELED ? step->error : a->withdrawn;
+		/* The result of a finished sequence overrides a timeout, but not a cancellation. */
+		bool result_counts = has_ended && a->withdrawn != -ECANCELED;
+		int rc = result_counts ? step->error : a->withdrawn;
 
 		call_free(s, slot);
 		return finish(s, slot, rc, &answer, event);
@@ -362,6 +394,23 @@ static int result_of_later_step(const struct async_acquire *a, const struct ring
 	return rc;
 }
 
+/* Judges the answer to the request for the handle's own key, whose `result` is that of agent_grant_result(). Returns as
+ * judge_grant(). */
+static int judge_answer(const struct paxshm_session *s, const struct async_acquire *a, int result,
+			const struct ring_completion *answer)
+{
+	if (a->withdrawn == -ECANCELED)
+		return -ECANCELED;
+	if (result)
+		return result;
+	int rc = judge_grant(s, a, answer);
+
+	/* A grant that arrives after the deadline counts, except for a file, whose lock needs further steps. */
+	if (rc == 0 && a->handle->file)
+		return a->withdrawn;
+	return rc;
+}
+
 static enum async_outcome act_on_answer(struct paxshm_session *s, unsigned slot, struct paxshm_event *event)
 {
 	struct async_acquire *a = &s->async.acquires[slot];
@@ -372,9 +421,9 @@ static enum async_outcome act_on_answer(struct paxshm_session *s, unsigned slot,
 	if (a->handle->file && a->handle->file->step.key != a->handle)
 		return follow_sequence(s, slot, result_of_later_step(a, &c->answer), event);
 	int result = agent_grant_result(a->handle, a->how.mode, &c->answer);
-	int rc = a->withdrawn == -ECANCELED ? -ECANCELED : result ? result : judge_grant(s, a, &c->answer);
+	int rc = judge_answer(s, a, result, &c->answer);
 
-	if (rc == 0 && a->handle->file && (rc = a->withdrawn) == 0) {
+	if (rc == 0 && a->handle->file) {
 		agent_grant_accept(a->handle, &c->answer);
 		return follow_sequence(s, slot, 0, event);
 	}
@@ -386,8 +435,9 @@ static enum async_outcome act_on_answer(struct paxshm_session *s, unsigned slot,
 	if (rc == ASK_AGAIN)
 		return ask_again(s, slot);
 	enum async_outcome outcome = finish(s, slot, rc, &c->answer, event);
+	bool refuses_grant = rc && result == 0;
 
-	if (rc && result == 0)
+	if (refuses_grant)
 		call_decline(s, slot);
 	else
 		call_free(s, slot);
@@ -410,8 +460,9 @@ enum async_outcome async_next_answered(struct paxshm_session *s, struct paxshm_e
 static bool gets_no_answer(const struct paxshm_session *s, const struct async_acquire *a, uint64_t now_ns)
 {
 	bool must_not_block = a->how.flags & PAXSHM_NOWAIT || a->how.no_quorum != PAXSHM_RETRY;
+	bool is_overdue = a->withdrawn && now_ns >= a->due_ns;
 
-	return session_ended(s) || (a->withdrawn && now_ns >= a->due_ns) || (must_not_block && s->async.agent_hangs);
+	return session_ended(s) || is_overdue || (must_not_block && s->async.agent_hangs);
 }
 
 /* Ends an acquire without an answer. If the request was sent, the slot stays in use until the agent answers, and a late
@@ -459,8 +510,9 @@ void async_close(struct paxshm_session *s, uint64_t deadline_ns)
 		call_take_answers(s);
 		if (async_next_answered(s, &unread))
 			continue;
-		if ((!s->async.count && !s->calls.owed) || sys_now_ns() >= deadline_ns ||
-		    atom_load_acquire(&s->rings->closed))
+		bool is_settled = !s->async.count && !s->calls.owed;
+
+		if (is_settled || sys_now_ns() >= deadline_ns || atom_load_acquire(&s->rings->closed))
 			break;
 		pthread_mutex_unlock(&s->mutex);
 		nanosleep(&(struct timespec){ .tv_nsec = CLOSE_POLL_NS }, NULL);

@@ -41,7 +41,9 @@ static int compare(const void *left, const void *right)
 		order = memcmp(a->key, b->key, MIN(a->key_len, b->key_len));
 	if (order == 0)
 		order = (int)a->key_len - (int)b->key_len;
-	return order ? order : (a->session->files.job != NULL) - (b->session->files.job != NULL);
+	if (order == 0)
+		order = (a->session->files.job != NULL) - (b->session->files.job != NULL);
+	return order;
 }
 
 /* Orders the incomplete locks of files by their places, after all others. */
@@ -70,16 +72,20 @@ static int arguments_check(paxshm_lock_handle *const *locks, size_t n, const str
 {
 	int rc = lock_options_check(how);
 
-	if (rc == 0 && (how->flags & PAXSHM_ASYNC || (n && !locks)))
-		rc = -EINVAL;
-	for (size_t i = 0; rc == 0 && i < n; i++) {
+	if (rc)
+		return rc;
+	if (how->flags & PAXSHM_ASYNC || (n && !locks))
+		return -EINVAL;
+	for (size_t i = 0; i < n; i++) {
 		rc = handle_check(locks[i]);
-		if (rc == 0 && opened_by_program(locks[i]) != opened_by_program(locks[0]))
-			rc = -EINVAL;
-		if (rc == 0 && grants && (grants->size < sizeof(*grants) || grant_at(grants, i)->size != grants->size))
-			rc = -EINVAL;
+		if (rc)
+			return rc;
+		if (opened_by_program(locks[i]) != opened_by_program(locks[0]))
+			return -EINVAL;
+		if (grants && (grants->size < sizeof(*grants) || grant_at(grants, i)->size != grants->size))
+			return -EINVAL;
 	}
-	return rc;
+	return 0;
 }
 
 /* Fills `all` in the order of acquisition. Returns -EINVAL if a key occurs twice. */
@@ -112,6 +118,22 @@ static int outwait(struct wanted *w, const struct paxshm_acquire *how, struct wa
 	return rc;
 }
 
+/* Returns whether a fetch could get the lock, because no host has it, or because only other hosts have it, in the
+ * shared mode that this call wants too. */
+static bool can_be_fetched(const struct paxshm_lock_handle *l, const struct lock_value *v, uint32_t mode)
+{
+	if (!v->delegation)
+		return true;
+	return !v->host && mode == PAXSHM_PR && !table_read_own_gate(l->session->tables, l->key, l->key_len);
+}
+
+static bool is_idle_here(const struct paxshm_session *s, const struct lock_value *v)
+{
+	bool has_gate = v->gate >= 1 && v->gate <= s->view.n_gates;
+
+	return has_gate && gate_owner(gate_load_word(&s->view, v->gate)) == 0;
+}
+
 bool lock_announce(struct paxshm_lock_handle *l, uint32_t mode)
 {
 	struct paxshm_session *s = l->session;
@@ -120,12 +142,13 @@ bool lock_announce(struct paxshm_lock_handle *l, uint32_t mode)
 
 	if (l->is_name || l->limit || s->look_only || table_read(s->tables, l->key, l->key_len, &v) < 0)
 		return false;
-	if (v.delegation && (v.host || mode != PAXSHM_PR || table_read_own_gate(s->tables, l->key, l->key_len)))
-		return v.gate - 1 < s->view.n_gates && gate_owner(gate_load_word(&s->view, v.gate)) == 0;
+	if (!can_be_fetched(l, &v, mode))
+		return is_idle_here(s, &v);
 	struct ring_request r = { .op = REQUEST_FETCH, .call = CALL_NONE, .mode = mode, .key_len = l->key_len };
 
 	memcpy(r.key, l->key, l->key_len);
-	r.partner = l->is_file && file_key_path((const char *)l->key, l->key_len, path) ? place_of_file(path) : 0;
+	if (l->is_file && file_key_path((const char *)l->key, l->key_len, path))
+		r.partner = place_of_file(path);
 	pthread_mutex_lock(&s->mutex);
 	bool is_queued = ring_room(s->rings) > RING_REQUESTS / 4 && ring_push(s->rings, &r);
 
@@ -133,26 +156,49 @@ bool lock_announce(struct paxshm_lock_handle *l, uint32_t mode)
 	return is_queued;
 }
 
-/* These two return the index of the lock that has failed with *ret_rc, or n. */
+/* Announces the locks from `first` on, as far as lock_announce() allows. Returns the first that it has not
+ * announced. */
+static size_t announce_from(const struct wanted *all, size_t n, size_t first, uint32_t mode)
+{
+	size_t next = first;
+
+	while (next < n && lock_announce(all[next].handle, mode))
+		next++;
+	return next;
+}
+
+static bool awaits_quorum(const struct paxshm_acquire *how)
+{
+	return how->no_quorum == PAXSHM_RETRY && !(how->flags & PAXSHM_NOWAIT);
+}
+
+/* Acquires all locks, but of a file's lock only the key, unless it is the only lock of the call. Returns n, or the
+ * index of the lock that has failed with *ret_rc. */
 static size_t acquire_keys(struct wanted *all, size_t n, struct paxshm_acquire how, struct wait_limit wait_limit,
 			   int *ret_rc)
 {
-	size_t i = 0;
+	size_t i, unannounced = 0;
 
-	how.flags |= n > 1 ? LOCK_KEY_ONLY : 0;
-	for (size_t next = 0; i < n; i++) { /* `next` is the first lock that has not been announced */
+	if (n > 1)
+		how.flags |= LOCK_KEY_ONLY;
+	for (i = 0; i < n; i++) {
 		struct wanted *w = &all[i];
+		bool is_last = i + 1 == n;
 
-		if (next <= i && i + 1 < n)
-			for (next = i; next < n && lock_announce(all[next].handle, how.mode);)
-				next++;
-		if ((*ret_rc = lock_acquire_within(w->handle, &how, wait_limit, &w->grant)))
+		if (unannounced <= i && !is_last)
+			unannounced = announce_from(all, n, i, how.mode);
+		*ret_rc = lock_acquire_within(w->handle, &how, wait_limit, &w->grant);
+		if (*ret_rc)
 			break;
-		w->state = n > 1 && w->handle->file && !(w->grant.flags & PAXSHM_REENTERED) ? KEY_HELD : HELD;
-		if (!(w->grant.flags & PAXSHM_REENTERED) && i + 1 < n)
+		bool is_new = !(w->grant.flags & PAXSHM_REENTERED);
+		bool is_incomplete = how.flags & LOCK_KEY_ONLY && w->handle->file && is_new;
+
+		w->state = is_incomplete ? KEY_HELD : HELD;
+		if (is_new && !is_last)
 			handle_withhold(w->handle, 1);
-		/* A pool keeps the locks that a program on a cut-off host holds. */
-		if (how.no_quorum == PAXSHM_RETRY && !(how.flags & PAXSHM_NOWAIT))
+		/* The call must not wait for a quorum while it holds a lock, because a pool keeps the locks that a
+		 * program on a cut-off host holds. acquire_all() gives them back, and waits then. */
+		if (awaits_quorum(&how))
 			how.no_quorum = PAXSHM_RETURN;
 	}
 	for (size_t k = 0; k < i; k++)
@@ -161,6 +207,8 @@ static size_t acquire_keys(struct wanted *all, size_t n, struct paxshm_acquire h
 	return i;
 }
 
+/* Takes the rest of each file's lock, in the order of the files' places. Returns as acquire_keys(). The error is
+ * -EAGAIN if the caller should give all locks back, and wait for that one alone. */
 static size_t complete_files(struct wanted *all, size_t n, const struct paxshm_acquire *how,
 			     struct wait_limit wait_limit, int *ret_rc)
 {
@@ -213,9 +261,7 @@ static int acquire_all(struct wanted *all, size_t n, const struct paxshm_acquire
 	struct paxshm_acquire each = *how;
 	int rc = 0;
 
-	each.flags &= ~ACQUIRE_OUTWAITS_MISSING; /* no lock is held during that wait */
-	bool awaits_quorum = how->no_quorum == PAXSHM_RETRY && !(how->flags & PAXSHM_NOWAIT);
-
+	each.flags &= ~ACQUIRE_OUTWAITS_MISSING; /* That wait is done below, when no lock is held. */
 	while (rc == 0) {
 		size_t at = acquire_keys(all, n, each, wait_limit, &rc);
 
@@ -225,7 +271,9 @@ static int acquire_all(struct wanted *all, size_t n, const struct paxshm_acquire
 		if (rc == 0 && !any_is_lost(all, n))
 			return 0;
 		undo_all(all, n);
-		if (rc == -EAGAIN || (rc == -ENETUNREACH && at && awaits_quorum)) {
+		bool has_put_off_quorum = rc == -ENETUNREACH && at > 0 && awaits_quorum(how);
+
+		if (rc == -EAGAIN || has_put_off_quorum) {
 			rc = outwait(&all[at], &each, wait_limit);
 			each.flags |= FILE_HAS_WAITED;
 		}
@@ -260,7 +308,8 @@ int paxshm_lock_many(paxshm_lock_handle *const *locks, size_t n, const struct pa
 	static const struct paxshm_acquire defaults = PAXSHM_INIT(defaults);
 	const struct wanted *failed = NULL;
 
-	how = how ? how : &defaults;
+	if (!how)
+		how = &defaults;
 	int rc = arguments_check(locks, n, how, grants);
 
 	if (rc || !n)
@@ -275,8 +324,8 @@ int paxshm_lock_many(paxshm_lock_handle *const *locks, size_t n, const struct pa
 		for (size_t i = 0; grants && i < n; i++)
 			report(grants, &all[i], rc, &all[i] == failed);
 	}
-	const struct paxshm_lock_handle *fatal =
-		failed && rc == -ENETUNREACH && how->no_quorum == PAXSHM_FAIL ? failed->handle : NULL;
+	bool is_fatal = failed && rc == -ENETUNREACH && how->no_quorum == PAXSHM_FAIL;
+	const struct paxshm_lock_handle *fatal = is_fatal ? failed->handle : NULL;
 
 	free(all);
 	if (fatal) /* this comes last, because the fatal handler need not return */

@@ -16,14 +16,18 @@ int attempt_look(struct attempt *a)
 {
 	int rc = inputs_stamp(&a->inputs, a->output.path, &a->stamp);
 
-	return rc < 0 ? rc : output_look(&a->output, a->stamp);
+	if (rc < 0)
+		return rc;
+	return output_look(&a->output, a->stamp);
 }
 
 int attempt_look_again(struct attempt *a)
 {
 	int rc = output_refresh(&a->output);
 
-	return rc < 0 ? rc : attempt_look(a);
+	if (rc < 0)
+		return rc;
+	return attempt_look(a);
 }
 
 bool attempt_survey(struct attempt *a)
@@ -64,13 +68,15 @@ static int move_partial_away(struct attempt *a, struct once_stamp stamp)
 	return 0;
 }
 
-/* The records go first, or the old output would look unfinished. */
+/* Moves the old output back. The records are removed first, or that output would look unfinished. */
 static int restore_old(struct attempt *a)
 {
 	const char *path = a->output.path;
 	int rc = record_find_and_remove(path);
 
-	if (rc < 0 || (rc = saved_restore_old(path, a->old)) < 0) {
+	if (rc >= 0)
+		rc = saved_restore_old(path, a->old);
+	if (rc < 0) {
 		print_error("paxshm: %s: the previous output cannot be moved back from %s: %s\n", path, a->old,
 			    strerror(-rc));
 		return -ENOTEMPTY;
@@ -138,11 +144,16 @@ static int begin_afresh(struct attempt *a, enum once_state state)
 	const char *path = a->output.path;
 	int rc = 0;
 
-	if (state == ONCE_IS_OUTDATED && (rc = saved_add_old(path, a->output.stamp, a->old)) < 0)
-		return fail_to_move(a, "the outdated output", rc);
+	if (state == ONCE_IS_OUTDATED) {
+		rc = saved_add_old(path, a->output.stamp, a->old);
+		if (rc < 0)
+			return fail_to_move(a, "the outdated output", rc);
+	}
 	if (a->has_store)
 		rc = store_write_stamp(path, (struct once_stamp){ 0 }, 0);
-	if (rc < 0 || (rc = record_renew(&a->record, path, a->stamp)) < 0) {
+	if (rc >= 0)
+		rc = record_renew(&a->record, path, a->stamp);
+	if (rc < 0) {
 		if (*a->old)
 			(void)restore_old(a);
 		return rc;
@@ -166,12 +177,18 @@ static int refuse_link(const struct output *o)
 /* Returns as attempt_begin(). */
 static int prepare_files(struct attempt *a, enum once_state state)
 {
-	int rc;
+	if (state == ONCE_IS_MISSING && a->has_output) {
+		int rc = take_over(a);
 
-	if (state == ONCE_IS_MISSING && a->has_output && (rc = take_over(a)) != 0)
-		return rc;
-	if (state == ONCE_IS_MISSING && *a->old) {
-		if ((rc = restore_old(a)) < 0 || (rc = attempt_look_again(a)) <= 0)
+		if (rc != 0)
+			return rc;
+	}
+	if (state == ONCE_IS_MISSING && *a->old) { /* A rebuild was killed, and the old output may be good again. */
+		int rc = restore_old(a);
+
+		if (rc == 0)
+			rc = attempt_look_again(a);
+		if (rc <= 0)
 			return rc;
 		state = rc;
 	}
@@ -192,7 +209,8 @@ int attempt_begin(struct attempt *a, enum once_state state)
 
 	if (rc <= 0)
 		return rc;
-	if ((rc = file_system_watch(a->record.path, a->record.device, &a->watch)) < 0) {
+	rc = file_system_watch(a->record.path, a->record.device, &a->watch);
+	if (rc < 0) {
 		fail(a);
 		return rc;
 	}
@@ -222,13 +240,14 @@ void attempt_sync(struct attempt *a)
 		a->sync_error = file_system_sync_all(a->watch);
 }
 
-/* An empty marker must not take the place of an output. */
+/* Returns whether the work has not created an output that it had to create. That is so with --clean, and wherever an
+ * earlier attempt has made one, because an empty marker must not take the place of an output. */
 static bool lacks_output(const struct attempt *a)
 {
 	return (a->mode == ONCE_CLEAN || *a->partial || *a->old) && !entry_exists(a->output.path);
 }
 
-/* The user may have completed the earlier output by hand, so it returns. */
+/* Moves the earlier attempt's output back if it can, because the user may have completed that by hand. */
 static int fail_without_output(struct attempt *a)
 {
 	const char *path = a->output.path, *advice = "";
@@ -249,7 +268,23 @@ static int create_marker(const char *path)
 {
 	int rc = entry_create_parents(path);
 
-	return rc < 0 ? rc : entry_force(entry_create, path, "");
+	if (rc < 0)
+		return rc;
+	return entry_force(entry_create, path, "");
+}
+
+/* Marks the output as finished, and creates it as an empty marker unless it `exists`. Returns as record_remove(). */
+static int publish(struct attempt *a, bool exists)
+{
+	const char *path = a->output.path;
+	int rc = exists ? 0 : create_marker(path);
+
+	if (rc == 0)
+		rc = output_mark(&a->output, a->stamp);
+	if (rc < 0)
+		return rc;
+	entry_announce(path);
+	return record_remove(&a->record, path);
 }
 
 /* The work is done at the moment when the records are removed. */
@@ -264,14 +299,9 @@ static int succeed(struct attempt *a)
 	}
 	if (lacks_output(a))
 		return fail_without_output(a);
-	int existed = path_still_exists(path, 0, &attributes), rc = MIN(existed, 0);
+	int existed = path_still_exists(path, 0, &attributes);
+	int rc = existed < 0 ? existed : publish(a, existed);
 
-	if (!existed)
-		rc = create_marker(path);
-	if (rc == 0 && (rc = output_mark(&a->output, a->stamp)) == 0) {
-		entry_announce(path);
-		rc = record_remove(&a->record, path);
-	}
 	if (rc < 0) {
 		if (*a->old)
 			fail(a);
@@ -279,7 +309,11 @@ static int succeed(struct attempt *a)
 	}
 	if (existed && (a->has_store || a->has_output))
 		saved_prune(path, a->old);
-	return existed && rc == 0 ? ONCE_UNRECORDED : 0;
+	bool had_record = rc > 0;
+
+	if (existed && !had_record)
+		return ONCE_UNRECORDED;
+	return 0;
 }
 
 int attempt_conclude(struct attempt *a, enum once_ending ending)

@@ -124,7 +124,8 @@ int paxshm_each_open(paxshm_session *s, const struct paxshm_each_options *option
 	how.flags = options->flags & (PAXSHM_ONCE_CLEAN | PAXSHM_ONCE_RESUME);
 	if (options->flags & ~(how.flags | PAXSHM_EACH_LEAVE) || once_split_options(&how, &how, &mode) < 0)
 		return open_refuse(-EINVAL, "the flags are unknown, or ask both to clean and to resume");
-	if ((rc = paxshm_each_new(options, mode, ret_each)) == 0)
+	rc = paxshm_each_new(options, mode, ret_each);
+	if (rc == 0)
 		paxshm_each_attach(*ret_each, s);
 	return rc;
 }
@@ -152,10 +153,12 @@ static void free_once(struct paxshm_each *e)
 
 int paxshm_each_close(paxshm_each *each)
 {
+	if (!each)
+		return 0;
 	int rc = check(each);
 
 	if (rc < 0)
-		return each ? rc : 0;
+		return rc;
 	if (each->has_piece)
 		rc = paxshm_each_abandon(each, PAXSHM_PIECE_KILLED);
 	free_once(each);
@@ -181,7 +184,8 @@ void paxshm_each_stop(paxshm_each *each)
 	atom_store_relaxed(&each->tally->stop, -ECANCELED);
 }
 
-/* A killed attempt was counted when it began. */
+/* The note counts an attempt when it begins, so a killed one needs no change there, and a cancelled one is taken
+ * off. */
 int paxshm_each_record(paxshm_each *each, uint32_t ending)
 {
 	each->has_piece = false;
@@ -196,7 +200,9 @@ int paxshm_each_record(paxshm_each *each, uint32_t ending)
 		return MIN(count, 0);
 	}
 	count_failure(each);
-	return ending == PAXSHM_PIECE_FAILED ? each_notes_give_up(&each->notes, each->current.piece) : 0;
+	if (ending == PAXSHM_PIECE_FAILED)
+		return each_notes_give_up(&each->notes, each->current.piece);
+	return 0;
 }
 
 static bool has_lost_lock(int rc)
@@ -204,32 +210,45 @@ static bool has_lost_lock(int rc)
 	return rc == -ESTALE || rc == -ENETUNREACH || rc == -ENOTCONN;
 }
 
+/* Takes the result of once_finish() for work that has succeeded, and returns how the attempt has ended. */
+static uint32_t ending_after_success(int rc)
+{
+	if (rc == 0)
+		return PAXSHM_PIECE_DONE;
+	if (has_lost_lock(rc))
+		return PAXSHM_PIECE_KILLED;
+	return PAXSHM_PIECE_FAILED;
+}
+
 int paxshm_each_done(paxshm_each *each)
 {
-	int rc = check(each), recorded;
+	int rc = check(each);
 
-	if (rc < 0 || !each->has_piece)
-		return rc < 0 ? rc : -EINVAL;
+	if (rc < 0)
+		return rc;
+	if (!each->has_piece)
+		return -EINVAL;
 	rc = once_finish(each->current.once, ONCE_SUCCEEDED);
-	if (rc == 0)
-		recorded = paxshm_each_record(each, PAXSHM_PIECE_DONE);
-	else
-		recorded = paxshm_each_record(each, has_lost_lock(rc) ? PAXSHM_PIECE_KILLED : PAXSHM_PIECE_FAILED);
+	int recorded = paxshm_each_record(each, ending_after_success(rc));
+
 	free_once(each);
 	if (rc == -ENOSPC)
 		strerror_set_session_limit(SESSION_LIMIT_DISK);
 	return rc < 0 ? rc : recorded;
 }
 
-/* Work that has lost its lock may have failed for that very reason. */
+/* A failure without the lock counts as a kill, because the work may have failed only because it had lost the lock. */
 int paxshm_each_abandon(paxshm_each *each, uint32_t ending)
 {
 	bool is_valid = ending >= PAXSHM_PIECE_FAILED && ending <= PAXSHM_PIECE_CANCELLED;
 	int rc = check(each);
 
-	if (rc < 0 || !each->has_piece || !is_valid)
-		return rc < 0 ? rc : -EINVAL;
-	if (has_lost_lock(once_finish(each->current.once, ONCE_FAILED)) && ending == PAXSHM_PIECE_FAILED)
+	if (rc < 0)
+		return rc;
+	if (!each->has_piece || !is_valid)
+		return -EINVAL;
+	rc = once_finish(each->current.once, ONCE_FAILED);
+	if (has_lost_lock(rc) && ending == PAXSHM_PIECE_FAILED)
 		ending = PAXSHM_PIECE_KILLED;
 	rc = paxshm_each_record(each, ending);
 	free_once(each);
@@ -242,7 +261,9 @@ static int must_stop(const struct paxshm_each *e, struct wait_limit limit)
 {
 	int rc = atom_load_relaxed(&e->tally->stop);
 
-	return rc < 0 ? rc : wait_limit_over(limit);
+	if (rc < 0)
+		return rc;
+	return wait_limit_over(limit);
 }
 
 /* Returns as each_piece_try(). */
@@ -259,7 +280,9 @@ static int try_piece(struct paxshm_each *e, uint32_t piece)
  * lets idle workers take it if an earlier one turns out to be slow. */
 static int reserve_batch(struct paxshm_each *e)
 {
-	uint32_t size = sys_now_ns() - e->begun_ns < QUICK_NS ? BATCH_MAX : 1, first;
+	bool was_quick = sys_now_ns() - e->begun_ns < QUICK_NS;
+	uint32_t size = was_quick ? BATCH_MAX : 1;
+	uint32_t first;
 	int rc = each_team_advance(&e->team, e->plan.id, size, &first);
 
 	e->batch.n = e->batch.n_taken = 0;
@@ -275,16 +298,31 @@ static int reserve_batch(struct paxshm_each *e)
 
 static int take_from_cursor(struct paxshm_each *e)
 {
-	int rc = e->batch.n_taken < e->batch.n ? 0 : reserve_batch(e);
+	int rc = 0;
 
+	if (e->batch.n_taken >= e->batch.n)
+		rc = reserve_batch(e);
 	if (rc < 0)
 		return rc;
 	e->has_positions = e->batch.n > 0;
 	if (!e->has_positions)
 		return STEP_GOES_ON;
-	if ((rc = try_piece(e, e->batch.pieces[e->batch.n_taken++])) < 0)
+	rc = try_piece(e, e->batch.pieces[e->batch.n_taken++]);
+	if (rc < 0)
 		return rc;
 	return rc == TRY_BEGUN ? STEP_HAS_PIECE : STEP_GOES_ON;
+}
+
+/* Returns as each_piece_try(). A piece whose holder is known costs no file operation. */
+static int try_unless_held(struct paxshm_each *e, uint32_t piece, struct wait_limit limit)
+{
+	int rc = must_stop(e, limit);
+
+	if (rc < 0)
+		return rc;
+	if (each_piece_has_holder(&e->list, e->team.s, piece))
+		return TRY_BUSY;
+	return try_piece(e, piece);
 }
 
 /* Tries the pieces that have notes. Returns TRY_BEGUN, TRY_BUSY if any must be awaited, TRY_DONE, or an error. */
@@ -293,23 +331,21 @@ static int watch_tried_pieces(struct paxshm_each *e, struct wait_limit limit)
 	int overall = TRY_DONE;
 	bool waits_for_ever = limit.deadline_ns == NEVER;
 
-	limit.deadline_ns = NEVER; /* The last pieces need their try, too. */
+	limit.deadline_ns = NEVER; /* Otherwise a short deadline would never let it reach the last pieces. */
 	for (size_t i = 0; i < e->notes.n_listed; i++) {
 		uint32_t piece = e->notes.listed[i].piece;
 		bool is_seen = i > 0 && e->notes.listed[i - 1].piece == piece;
 
 		if (is_seen || each_notes_history(&e->notes, piece).is_given_up)
 			continue;
-		int result = must_stop(e, limit);
+		int result = try_unless_held(e, piece, limit);
 
-		if (result == 0)
-			result = each_piece_has_holder(&e->list, e->team.s, piece) ? TRY_BUSY : try_piece(e, piece);
 		if (result < 0 || result == TRY_BEGUN)
 			return result;
 		if (result != TRY_BUSY)
 			continue;
-		if (waits_for_ever && (result = each_wait_refuse_own_lock(&e->list, e->team.s, piece)) < 0)
-			return result;
+		if (waits_for_ever && each_wait_refuse_own_lock(&e->list, e->team.s, piece) < 0)
+			return -EDEADLK;
 		if (overall != TRY_BUSY) /* This costs file operations, so only the first busy piece gets it. */
 			each_wait_explain(&e->notes, e->team.s, e->plan.id, piece, sys_now_ns() - e->queued_ns);
 		overall = TRY_BUSY;
@@ -323,19 +359,24 @@ static int watch_tried_pieces(struct paxshm_each *e, struct wait_limit limit)
 static int pause_while_idle(struct paxshm_each *e, struct wait_limit limit)
 {
 	uint64_t now_ns = sys_now_ns();
-	int rc;
 
 	if (!e->idle_since_ns)
 		e->idle_since_ns = now_ns;
 	uint64_t end_ns = now_ns + MIN(MAX((now_ns - e->idle_since_ns) / 4, PAUSE_MIN_NS), PAUSE_MAX_NS);
 
-	for (; (rc = wait_limit_over(limit)) == 0 && now_ns < end_ns; now_ns = sys_now_ns()) {
+	for (;;) {
+		int rc = wait_limit_over(limit);
+
+		if (rc < 0)
+			return rc;
+		if (now_ns >= end_ns)
+			return STEP_GOES_ON;
 		struct timespec nap = timespec_of(MIN(end_ns - now_ns, NAP_NS));
 
 		if (nanosleep(&nap, nullptr) < 0 && limit.interrupted)
 			*limit.interrupted = true;
+		now_ns = sys_now_ns();
 	}
-	return rc < 0 ? rc : STEP_GOES_ON;
 }
 
 static void adopt_plan(struct paxshm_each *e)
@@ -371,7 +412,8 @@ static int give_up_vanishing_pieces(struct paxshm_each *e)
 	return each_notes_list(&e->notes);
 }
 
-/* Partial output shows that the outputs are results, so `true` must not put markers where some are missing. */
+/* Stops the command `true` if a piece has partial output. That shows that the outputs are real results, so the missing
+ * ones must not be replaced with empty markers. */
 static int refuse_markers_among_results(struct paxshm_each *e)
 {
 	if (e->list.mode != ONCE_ACCEPT || each_list_only_restamps(&e->list))
@@ -394,7 +436,28 @@ static enum each_survey_kind choose_survey(const struct paxshm_each *e, struct e
 {
 	if (n_checks == 0)
 		return SURVEY_ALL;
-	return is_fresh(e, old) && !each_list_has_stamps(&e->list) ? SURVEY_CHECKS_CHANGES : SURVEY_CHECKS_ALL;
+	if (is_fresh(e, old) && !each_list_has_stamps(&e->list))
+		return SURVEY_CHECKS_CHANGES;
+	return SURVEY_CHECKS_ALL;
+}
+
+/* Surveys the outputs, and makes the result this worker's plan, with a new id. */
+static int survey(struct paxshm_each *e, enum each_survey_kind kind, struct wait_limit limit)
+{
+	uint64_t id = 0;
+	int rc = each_notes_list(&e->notes);
+
+	if (rc >= 0)
+		rc = sys_random(&id, sizeof(id));
+	if (rc >= 0)
+		rc = each_survey(&e->plan, &e->notes, kind, limit);
+	if (rc >= 0)
+		rc = refuse_markers_among_results(e);
+	if (rc < 0)
+		return rc;
+	each_plan_seal(&e->plan, id | 1);
+	remove_notes_of_done_pieces(e);
+	return 0;
 }
 
 /* Replaces *shared with the result of a new survey. A plan that keeps marks of the old one is only as fresh as that. */
@@ -402,21 +465,20 @@ static int make_plan(struct paxshm_each *e, struct each_team_plan *shared, uint3
 {
 	struct each_team_plan old = *shared;
 	enum each_survey_kind kind = choose_survey(e, old, n_checks);
-	uint64_t id = 0, token = kind == SURVEY_CHECKS_CHANGES ? old.token : e->team.token;
-	int rc = each_notes_list(&e->notes);
+	uint64_t token = kind == SURVEY_CHECKS_CHANGES ? old.token : e->team.token;
 
 	e->has_positions = false;
-	if (rc < 0 || (rc = sys_random(&id, sizeof(id))) < 0 ||
-	    (rc = each_survey(&e->plan, &e->notes, kind, limit)) < 0)
-		return rc;
-	if ((rc = refuse_markers_among_results(e)) < 0)
-		return rc;
-	each_plan_seal(&e->plan, id | 1);
-	remove_notes_of_done_pieces(e);
-	if (n_checks >= EACH_ATTEMPTS && (rc = give_up_vanishing_pieces(e)) < 0)
+	int rc = survey(e, kind, limit);
+
+	if (rc == 0 && n_checks >= EACH_ATTEMPTS)
+		rc = give_up_vanishing_pieces(e);
+	if (rc < 0)
 		return rc;
 	*shared = (struct each_team_plan){ e->plan.id, token, e->plan.n_undone, n_checks };
-	if ((rc = each_plan_write(&e->plan, &e->notes)) < 0 || (rc = each_team_publish(&e->team, *shared, old)) < 0)
+	rc = each_plan_write(&e->plan, &e->notes);
+	if (rc == 0)
+		rc = each_team_publish(&e->team, *shared, old);
+	if (rc < 0)
 		return rc;
 	adopt_plan(e);
 	return 0;
@@ -467,27 +529,42 @@ static int use_turn(struct paxshm_each *e, bool only_plans, struct wait_limit li
 		return rc;
 	if (is_final(e, shared))
 		return conclude(e);
-	if (rc == 1 || only_plans)
+	bool is_new_plan = rc == 1;
+
+	if (is_new_plan || only_plans)
 		return STEP_GOES_ON;
-	if ((rc = watch_tried_pieces(e, limit)) < 0)
-		return rc;
-	if (rc == TRY_BEGUN)
+	int tried = watch_tried_pieces(e, limit);
+
+	if (tried < 0)
+		return tried;
+	if (tried == TRY_BEGUN)
 		return STEP_HAS_PIECE;
-	if (rc == TRY_BUSY && e->list.options.flags & PAXSHM_EACH_LEAVE && !each_team_stays(&e->team))
+	if (tried == TRY_BUSY && e->list.options.flags & PAXSHM_EACH_LEAVE && !each_team_stays(&e->team))
 		return STEP_ENDS;
-	if (rc == TRY_DONE && (rc = make_plan(e, &shared, is_fresh(e, shared) ? shared.n_checks + 1 : 1, limit)) < 0)
-		return rc;
-	return is_final(e, shared) ? conclude(e) : pause_while_idle(e, limit);
+	if (tried == TRY_DONE) { /* No piece seems to be left, which a new survey must confirm. */
+		uint32_t n_checks = is_fresh(e, shared) ? shared.n_checks + 1 : 1;
+
+		rc = make_plan(e, &shared, n_checks, limit);
+		if (rc < 0)
+			return rc;
+	}
+	if (is_final(e, shared))
+		return conclude(e);
+	return pause_while_idle(e, limit);
 }
 
 /* ---- the worker's loop ---- */
 
+/* Finds the session that serves the keys of files, unless the team has it already. */
 static int enter_files(struct paxshm_each *e, struct wait_limit limit)
 {
 	paxshm_session *s = e->s;
-	int rc = e->team.s ? 0 : files_route(&s, "/", 1, &limit.deadline_ns);
 
-	if (rc == 0 && !e->team.s)
+	if (e->team.s)
+		return 0;
+	int rc = files_route(&s, "/", 1, &limit.deadline_ns);
+
+	if (rc == 0)
 		e->team.s = s;
 	return rc;
 }
@@ -496,14 +573,17 @@ static int take_step(struct paxshm_each *e, bool only_plans, struct wait_limit l
 {
 	int rc = enter_files(e, limit);
 
-	if (rc < 0 || (!e->has_joined && (rc = each_team_join(&e->team, e->is_array, limit)) < 0))
+	if (rc == 0 && !e->has_joined)
+		rc = each_team_join(&e->team, e->is_array, limit);
+	if (rc < 0)
 		return rc;
 	e->has_joined = true;
 	if (e->has_positions)
 		return take_from_cursor(e);
 	if (!e->queued_ns)
 		e->queued_ns = sys_now_ns();
-	if ((rc = each_team_take_turn(&e->team, limit)) < 0)
+	rc = each_team_take_turn(&e->team, limit);
+	if (rc < 0)
 		return rc;
 	rc = use_turn(e, only_plans, limit);
 	each_team_end_turn(&e->team);
@@ -537,7 +617,10 @@ static int take_steps(struct paxshm_each *e, bool only_plans, uint64_t deadline_
 			return rc;
 		if (is_passing(e, rc))
 			rc = pause_while_idle(e, limit);
-		if (rc != STEP_GOES_ON || (rc = wait_limit_over(limit)) < 0)
+		if (rc != STEP_GOES_ON)
+			return rc;
+		rc = wait_limit_over(limit);
+		if (rc < 0)
 			return rc;
 	}
 }
@@ -563,12 +646,17 @@ int paxshm_each_next(paxshm_each *each, uint64_t deadline_ns, struct paxshm_piec
 {
 	int rc = check(each);
 
-	if (rc < 0 || !ret_piece || ret_piece->size < sizeof(*ret_piece))
-		return rc < 0 ? rc : -EINVAL;
-	if (each->has_piece && (rc = paxshm_each_abandon(each, PAXSHM_PIECE_FAILED)) < 0)
+	if (rc < 0)
+		return rc;
+	if (!ret_piece || ret_piece->size < sizeof(*ret_piece))
+		return -EINVAL;
+	if (each->has_piece)
+		rc = paxshm_each_abandon(each, PAXSHM_PIECE_FAILED);
+	if (rc < 0)
 		return rc;
 	free_once(each);
-	if ((rc = take_steps(each, false, deadline_ns)) != STEP_HAS_PIECE)
+	rc = take_steps(each, false, deadline_ns);
+	if (rc != STEP_HAS_PIECE)
 		return rc;
 	each_team_stop_staying(&each->team);
 	each->has_piece = true;
@@ -597,28 +685,33 @@ struct each_progress paxshm_each_progress(const paxshm_each *each)
 
 /* ---- the pieces that are not done ---- */
 
-/* The plan is this worker's own afterwards, so a later piece needs the team's again. */
+/* This replaces the worker's plan with a private one, so a later paxshm_each_next() fetches the team's again. */
 int paxshm_each_look(paxshm_each *each)
 {
 	bool interrupted = false;
 	struct wait_limit limit = { .deadline_ns = NEVER };
 	int rc = check(each);
 
-	if (rc < 0 || each->has_piece)
-		return rc < 0 ? rc : -EBUSY;
+	if (rc < 0)
+		return rc;
+	if (each->has_piece)
+		return -EBUSY;
 	if (each->s)
 		limit = session_wait_limit(each->s, NEVER, &interrupted);
 	each->has_positions = each->has_verdict = false;
-	if (each->list.n_pieces && (rc = each_notes_list_all_users(&each->notes)) < 0)
-		return rc;
-	if ((rc = each_survey(&each->plan, &each->notes, SURVEY_ALL, limit)) < 0)
+	if (each->list.n_pieces)
+		rc = each_notes_list_all_users(&each->notes);
+	if (rc >= 0)
+		rc = each_survey(&each->plan, &each->notes, SURVEY_ALL, limit);
+	if (rc < 0)
 		return rc;
 	each_plan_seal(&each->plan, 0);
 	each->has_verdict = each->probes_locks = true;
 	return (int)each->plan.n_undone;
 }
 
-/* A user who may not take the lock cannot tell, and then the note decides. */
+/* Returns the state of a piece that is not done, or an error. If a note says that the piece may be running, its lock
+ * decides. Without a session, or without the permission to take that lock, it counts as running. */
 static int find_state(struct paxshm_each *e, uint32_t piece)
 {
 	struct each_history history = each_notes_history(&e->notes, piece);
@@ -638,14 +731,18 @@ int paxshm_each_next_undone(paxshm_each *each, uint32_t *cursor, struct paxshm_p
 {
 	int rc = check(each);
 
-	if (rc < 0 || !each->has_verdict || !cursor || !ret_piece || ret_piece->size < sizeof(*ret_piece))
-		return rc < 0 ? rc : -EINVAL;
+	if (rc < 0)
+		return rc;
+	if (!each->has_verdict || !cursor || !ret_piece || ret_piece->size < sizeof(*ret_piece))
+		return -EINVAL;
 	while (*cursor < each->plan.n_pieces && each->plan.marks[*cursor] == PLAN_DONE)
 		++*cursor;
 	if (*cursor >= each->plan.n_pieces)
 		return 0;
-	if ((rc = find_state(each, *cursor)) < 0)
-		return rc;
-	describe(each, (*cursor)++, (uint32_t)rc, ret_piece);
+	int state = find_state(each, *cursor);
+
+	if (state < 0)
+		return state;
+	describe(each, (*cursor)++, (uint32_t)state, ret_piece);
 	return 1;
 }

@@ -78,7 +78,7 @@ static int append_components(char path[PATH_MAX], const char *rest)
 {
 	size_t len = strlen(path);
 
-	while (*(rest += strspn(rest, "/"))) {
+	for (rest += strspn(rest, "/"); *rest; rest += strspn(rest, "/")) {
 		size_t n = strcspn(rest, "/");
 
 		if (len + 1 + n >= PATH_MAX)
@@ -122,13 +122,13 @@ const char *each_list_path(struct each_list *list, uint32_t piece, char ret[PATH
 static uint32_t search_path(struct each_list *list, const char *path, uint64_t *ret_hash)
 {
 	char other[PATH_MAX];
-	uint32_t piece;
 
-	*ret_hash = hash_text(0, path);
-	while ((piece = each_list_find_hash(list, *ret_hash)) != NO_PIECE &&
-	       strcmp(each_list_path(list, piece, other), path) != 0)
-		++*ret_hash;
-	return piece;
+	for (*ret_hash = hash_text(0, path);; ++*ret_hash) {
+		uint32_t piece = each_list_find_hash(list, *ret_hash);
+
+		if (piece == NO_PIECE || strcmp(each_list_path(list, piece, other), path) == 0)
+			return piece;
+	}
 }
 
 uint32_t each_list_find(struct each_list *list, const char *path)
@@ -154,7 +154,8 @@ uint32_t each_list_find_hash(const struct each_list *list, uint64_t hash)
 
 /* ---- inputs and stamps ---- */
 
-/* An edited list gives a number to another item, whose piece must then not count as done. */
+/* Returns whether the item is a part of a piece's stamp. It is if the output is named by the item's number, because an
+ * edited list gives that number to another item, whose piece must then not count as done. */
 static bool stamps_item(const struct each_list *list)
 {
 	return list->options.output && strstr(list->options.output, each_field_text(FIELD_NUMBER));
@@ -173,7 +174,9 @@ bool each_list_only_restamps(const struct each_list *list)
 /* Unless `true` restamps, it is a command like any other, and so cannot pass an existing output off as its own. */
 static enum once_mode mode_of_pieces(const struct each_list *list)
 {
-	return list->mode == ONCE_ACCEPT && !each_list_only_restamps(list) ? ONCE_AFRESH : list->mode;
+	if (list->mode == ONCE_ACCEPT && !each_list_only_restamps(list))
+		return ONCE_AFRESH;
+	return list->mode;
 }
 
 static char *make_input(const struct each_list *list, const char *pattern, uint32_t piece)
@@ -244,10 +247,10 @@ static int drop_duplicates(struct each_list *list)
 
 	for (uint32_t i = 0; rc == 0 && i < o->n_items; i++) {
 		uint64_t hash = hash_text(o->outputs ? hash_text(0, o->outputs[i]) : 0, o->items[i]);
-		uint32_t number;
+		uint32_t number = each_map_get(&seen, hash);
 
-		while ((number = each_map_get(&seen, hash)) && !is_duplicate(o, number - 1, i))
-			hash++;
+		while (number && !is_duplicate(o, number - 1, i)) /* Another item has the same hash. */
+			number = each_map_get(&seen, ++hash);
 		if (!number) {
 			list->indexes[list->n_pieces++] = i;
 			rc = each_map_set(&seen, hash, i + 1);
@@ -276,7 +279,8 @@ static int add_output(struct each_list *list, uint32_t piece)
 {
 	const char *item = each_list_item(list, piece);
 	char output[PATH_MAX], path[PATH_MAX];
-	int rc = spell_output(list, piece, output) < PATH_MAX ? make_path(list, output, path) : -ENAMETOOLONG;
+	bool fits = spell_output(list, piece, output) < PATH_MAX;
+	int rc = fits ? make_path(list, output, path) : -ENAMETOOLONG;
 	const char *name = basename(output);
 	uint64_t hash;
 
@@ -380,7 +384,8 @@ static void choose_top(struct each_list *list)
 static size_t fixed_length(const char *pattern)
 {
 	const char *field = each_field_find(pattern);
-	const char *slash = memrchr(pattern, '/', field ? (size_t)(field - pattern) : strlen(pattern));
+	size_t len_before_field = field ? (size_t)(field - pattern) : strlen(pattern);
+	const char *slash = memrchr(pattern, '/', len_before_field);
 
 	return slash ? (size_t)(slash + 1 - pattern) : 0;
 }
@@ -407,8 +412,8 @@ static int check_options(const struct paxshm_each_options *o)
 	return 0;
 }
 
-/* Workers with other inputs disagree about which pieces are done, and each user has separate notes. Neither can share a
- * plan. */
+/* Workers share a plan only if they have the same user, inputs and stamp. With other inputs they would disagree about
+ * which pieces are done, and each user has separate notes. */
 static void add_sources_to_id(struct each_list *list)
 {
 	const struct paxshm_each_options *o = &list->options;
@@ -449,7 +454,10 @@ int each_list_init(struct each_list *list, const struct paxshm_each_options *opt
 		return open_refuse(-ENOMEM, "out of memory");
 	for (uint32_t piece = 0; rc == 0 && piece < list->n_pieces; piece++)
 		rc = add_output(list, piece);
-	if (rc < 0 || !list->n_pieces || (rc = refuse_nested_outputs(list)) < 0)
+	if (rc < 0 || !list->n_pieces)
+		return rc;
+	rc = refuse_nested_outputs(list);
+	if (rc < 0)
 		return rc;
 	choose_top(list);
 	add_sources_to_id(list);

@@ -40,7 +40,7 @@ static const char *note_path(const struct each_notes *notes, struct each_note no
 	return ret;
 }
 
-/* A program would take the first two errors for a lost lock and a full lock table. */
+/* It replaces -ESTALE and -ENOSPC, which a program would take for a lost lock and for a full lock table. */
 int each_notes_fail(const char *path, int rc)
 {
 	print_error("paxshm: %s: the records of this run cannot be kept here: %s\n", path, strerror(-rc));
@@ -114,7 +114,9 @@ int each_notes_list(struct each_notes *notes)
 	int rc = append_directory(notes, notes->directory);
 
 	sort(notes);
-	return rc < 0 ? each_notes_fail(notes->directory, rc) : 0;
+	if (rc < 0)
+		return each_notes_fail(notes->directory, rc);
+	return 0;
 }
 
 /* Notes that this user cannot read are left out. */
@@ -246,10 +248,13 @@ int each_notes_count(const struct each_notes *notes, uint32_t piece, int by)
 
 	if (rc == 0 && by && count < EACH_GIVEN_UP) {
 		count = MIN(MAX(count + by, 0), EACH_GIVEN_UP);
-		rc = ftruncate(fd, BEGUN_LENGTH + count) < 0 ? -errno : 0;
+		if (ftruncate(fd, BEGUN_LENGTH + count) < 0)
+			rc = -errno;
 	}
 	close(fd);
-	return rc < 0 && rc != -ESTALE ? each_notes_fail(path, rc) : count;
+	if (rc < 0 && rc != -ESTALE)
+		return each_notes_fail(path, rc);
+	return count;
 }
 
 /* The count comes first, because it alone decides whether the piece is begun again. */
@@ -306,15 +311,17 @@ static bool has_expired(int directory, const char *name)
 	       attributes.st_mtime < time(nullptr) - EXPIRY_S;
 }
 
-/* The plan of another list may be in use. A worker that misses it makes a new one. */
+/* This may remove a plan that the workers of another list use. That is harmless, because they then make a new one. */
 void each_notes_tidy(const struct each_notes *notes)
 {
 	int fd = open(notes->directory, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-	DIR *directory = fd < 0 ? nullptr : fdopendir(fd);
+
+	if (fd < 0)
+		return;
+	DIR *directory = fdopendir(fd);
 
 	if (!directory) {
-		if (fd >= 0)
-			close(fd);
+		close(fd);
 		return;
 	}
 	for (const struct dirent *entry; (entry = readdir(directory));) {

@@ -22,7 +22,8 @@ static bool is_kept_by_silent_host(paxshm_session *s, const char *key, size_t le
 	return silence_lasts(silent_host_state(s, info.owner.host_id));
 }
 
-/* The holder of any other silent host has no pid. Only an acquire finds out whether it still has its locks. */
+/* Any other silent host reports its holder without a pid. That holder does not count, because only an acquire finds out
+ * whether the host still has its locks. */
 bool each_piece_has_holder(struct each_list *list, paxshm_session *s, uint32_t piece)
 {
 	char path[PATH_MAX], key[FILE_KEY_BYTES];
@@ -45,11 +46,16 @@ int each_piece_is_locked(struct each_list *list, paxshm_session *s, uint32_t pie
 
 	if (each_piece_has_holder(list, s, piece))
 		return 1;
-	int rc = paxshm_file_key(each_list_path(list, piece, path), key);
+	int len = paxshm_file_key(each_list_path(list, piece, path), key);
 
-	if (rc < 0 || (rc = paxshm_lock_ref(s, key, (size_t)rc, &l)) < 0)
+	if (len < 0)
+		return len;
+	int rc = paxshm_lock_ref(s, key, (size_t)len, &l);
+
+	if (rc < 0)
 		return rc;
-	if ((rc = paxshm_lock_acquire(l, &look, nullptr)) == 0)
+	rc = paxshm_lock_acquire(l, &look, nullptr);
+	if (rc == 0)
 		(void)lock_undo(l);
 	paxshm_lock_unref(l);
 	return rc == -EBUSY ? 1 : rc;
@@ -62,7 +68,8 @@ static bool is_passing(int rc)
 	return rc == -EBUSY || rc == -ENETUNREACH || rc == -ESTALE || rc == -EAGAIN;
 }
 
-/* Other errors, such as a full disk, would hit every piece, so they stop the worker instead. */
+/* Returns whether an error concerns only this piece. Others, such as a full disk, would hit every piece, so they stop
+ * the worker instead. */
 static bool is_fault_of_piece(const paxshm_once *once, int rc)
 {
 	switch (-rc) {
@@ -143,8 +150,10 @@ static int refuse_to_restamp(const struct each_piece *p, struct each_list *list,
 		return TRY_REFUSED;
 	int rc = each_piece_is_locked(list, s, p->piece);
 
-	if (rc != 0)
-		return rc > 0 ? TRY_BUSY : judge_error(p, list, rc);
+	if (rc < 0)
+		return judge_error(p, list, rc);
+	if (rc > 0)
+		return TRY_BUSY;
 	(void)each_piece_tell_if_partial(list, s, p->piece);
 	return TRY_REFUSED;
 }
@@ -157,29 +166,40 @@ static int judge_last_attempt(const struct each_piece *p, const struct each_note
 {
 	int rc = each_piece_is_locked(notes->list, s, p->piece);
 
-	if (rc != 0)
-		return rc > 0 ? TRY_BUSY : judge_error(p, notes->list, rc);
-	if ((rc = each_notes_count(notes, p->piece, 0)) < EACH_ATTEMPTS)
-		return rc < 0 ? rc : TRY_BUSY;
-	if (rc == EACH_ATTEMPTS)
+	if (rc < 0)
+		return judge_error(p, notes->list, rc);
+	if (rc > 0)
+		return TRY_BUSY;
+	int count = each_notes_count(notes, p->piece, 0);
+
+	if (count < 0)
+		return count;
+	if (count < EACH_ATTEMPTS)
+		return TRY_BUSY;
+	if (count == EACH_ATTEMPTS)
 		print_error("paxshm: %s: this piece was killed %d times, so this run gives it up\n",
 			    each_list_item(notes->list, p->piece), EACH_ATTEMPTS);
 	return TRY_GIVEN_UP;
 }
 
-/* Another worker may have ended an attempt since the count was read, so it decides only under the lock. */
+/* Takes the lock, and counts the attempt. Only the count under the lock decides whether the piece may begin, because
+ * another worker may have made an attempt since the caller read it. */
 static int begin(struct each_piece *p, const struct each_notes *notes, paxshm_session *s)
 {
 	const struct paxshm_acquire try = { .size = sizeof(try), .flags = PAXSHM_NOWAIT, .no_quorum = PAXSHM_RETURN };
 	char parent[ENTRY_PATH_BYTES];
 	const char *path = paxshm_once_path(p->once);
-	int rc = access(entry_parent(path, parent), F_OK) == 0 ? 0 : entry_create_parents(path);
+	int rc = 0;
 
+	if (access(entry_parent(path, parent), F_OK) < 0)
+		rc = entry_create_parents(path);
 	p->grant = (struct paxshm_grant)PAXSHM_INIT(p->grant);
 	if (rc == 0)
 		rc = paxshm_once_acquire(p->once, s, &try, &p->grant, nullptr);
-	if (rc <= 0)
-		return rc == 0 ? TRY_DONE : judge_error(p, notes->list, rc);
+	if (rc < 0)
+		return judge_error(p, notes->list, rc);
+	if (rc == 0)
+		return TRY_DONE;
 	if (each_list_only_restamps(notes->list)) { /* The finished output has gone since the look. */
 		(void)paxshm_once_conclude(p->once, ONCE_ABANDONED);
 		return TRY_REFUSED;
@@ -200,11 +220,15 @@ static int try_with_count(struct each_piece *p, const struct each_notes *notes, 
 
 	if (rc == 0)
 		rc = paxshm_once_look(p->once);
-	if (rc <= 0)
-		return rc == 0 ? TRY_DONE : judge_error(p, notes->list, rc);
+	if (rc < 0)
+		return judge_error(p, notes->list, rc);
+	if (rc == ONCE_IS_DONE)
+		return TRY_DONE;
 	if (rc == ONCE_IS_MISSING && each_list_only_restamps(notes->list))
 		return refuse_to_restamp(p, notes->list, s);
-	return count == EACH_ATTEMPTS ? judge_last_attempt(p, notes, s) : begin(p, notes, s);
+	if (count == EACH_ATTEMPTS)
+		return judge_last_attempt(p, notes, s);
+	return begin(p, notes, s);
 }
 
 /* The note is created first, so that no worker takes the list for finished while this one looks. */

@@ -97,8 +97,13 @@ static bool read_marks(struct each_plan *plan, char *path)
 
 	if (fd < 0)
 		return false;
-	for (ssize_t n; at < plan->n_pieces && (n = read(fd, plan->marks + at, plan->n_pieces - at)) > 0;)
+	while (at < plan->n_pieces) {
+		ssize_t n = read(fd, plan->marks + at, plan->n_pieces - at);
+
+		if (n <= 0)
+			break;
 		at += (size_t)n;
+	}
 	close(fd);
 	return at == plan->n_pieces;
 }

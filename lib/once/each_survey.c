@@ -46,7 +46,9 @@ struct survey {
 
 static int step(struct survey *s)
 {
-	return ++s->n_steps % LIMIT_STEPS ? 0 : wait_limit_over(s->limit);
+	if (++s->n_steps % LIMIT_STEPS != 0)
+		return 0;
+	return wait_limit_over(s->limit);
 }
 
 static bool is_known_done(const struct survey *s, uint32_t piece)
@@ -104,8 +106,9 @@ static const struct directory *listed_directory(const struct survey *s, const ch
 	if (!number)
 		return nullptr;
 	const struct directory *d = &s->directories[number - 1];
+	bool is_parent = strlen(d->path) == len && memcmp(d->path, output, len) == 0; /* Hashes may collide. */
 
-	return d->is_listed && strlen(d->path) == len && memcmp(d->path, output, len) == 0 ? d : nullptr;
+	return d->is_listed && is_parent ? d : nullptr;
 }
 
 /* ---- listings ---- */
@@ -204,8 +207,10 @@ static int search_upwards(struct survey *s, const char *resolved)
 		}
 		int result = list_records(s, path);
 
-		if (result < 0 || each_map_set(&s->searches, hash, (uint32_t)result) < 0)
-			return result < 0 ? result : -ENOMEM;
+		if (result < 0)
+			return result;
+		if (each_map_set(&s->searches, hash, (uint32_t)result) < 0)
+			return -ENOMEM;
 		s->has_unreadable |= result == UNREADABLE;
 	}
 	return 0;
@@ -221,7 +226,9 @@ static int search_records(struct survey *s)
 		if (s->directories[i].is_listed)
 			rc = search_upwards(s, s->directories[i].resolved);
 	pool_find_for_files(pool, home);
-	if (rc == 0 && (rc = list_records(s, pool)) >= 0)
+	if (rc >= 0)
+		rc = list_records(s, pool);
+	if (rc >= 0)
 		rc = list_records(s, home);
 	return MIN(rc, 0);
 }
@@ -253,6 +260,14 @@ static bool may_have_record(const struct survey *s, const struct directory *d, c
 	return each_map_get(&s->records, record_hash(file)); /* the copy */
 }
 
+/* Returns whether the listings of `d` have missed the output or, if its directory was not listed, a lookup does. */
+static bool seems_absent(const struct directory *d, uint8_t seen, const char *output)
+{
+	if (d)
+		return !seen;
+	return lstat(output, &(struct stat){}) < 0;
+}
+
 /* Returns 1, 0 or -ENOMEM. A piece that `once` refuses is not done, and the worker that tries it says why. */
 static int is_done(struct survey *s, uint32_t piece, bool doubts_absence)
 {
@@ -269,7 +284,7 @@ static int is_done(struct survey *s, uint32_t piece, bool doubts_absence)
 
 	if (d && was_seen_twice && !may_have_record(s, d, path))
 		return 1;
-	if (!doubts_absence && (d ? !seen : lstat(path, &(struct stat){}) < 0))
+	if (!doubts_absence && seems_absent(d, seen, path))
 		return 0;
 	int rc = each_list_new_once(s->list, piece, &once);
 
@@ -277,22 +292,29 @@ static int is_done(struct survey *s, uint32_t piece, bool doubts_absence)
 		rc = paxshm_once_look(once);
 		paxshm_once_free(once);
 	}
-	return rc == -ENOMEM ? rc : rc == ONCE_IS_DONE;
+	if (rc == -ENOMEM)
+		return rc;
+	return rc == ONCE_IS_DONE;
 }
 
 /* ---- all pieces ---- */
 
-/* A listing shows no stamps, so with stamps it only tells which outputs are absent. A few get looks of their own. */
+/* The search for records and the second listing are left out if they would not pay. With stamps, each output needs a
+ * look of its own anyway, and for a few outputs such looks are cheaper. */
 static int list_directories(struct survey *s)
 {
 	int rc = find_directories(s);
 
-	if (rc < 0 || (rc = list_all_outputs(s, FILE_BEFORE)) < 0)
+	if (rc == 0)
+		rc = list_all_outputs(s, FILE_BEFORE);
+	if (rc < 0)
 		return rc;
 	if (s->n_doubtful < MANY_OUTPUTS || each_list_has_stamps(s->list))
 		return 0;
 	rc = search_records(s);
-	return rc < 0 ? rc : list_all_outputs(s, FILE_AFTER);
+	if (rc < 0)
+		return rc;
+	return list_all_outputs(s, FILE_AFTER);
 }
 
 static int mark_pieces(struct survey *s, struct each_plan *plan, const struct each_notes *notes)
@@ -301,13 +323,16 @@ static int mark_pieces(struct survey *s, struct each_plan *plan, const struct ea
 
 	for (uint32_t piece = 0; rc == 0 && piece < plan->n_pieces; piece++) {
 		bool doubts_absence = s->kind != SURVEY_ALL && !each_notes_history(notes, piece).is_given_up;
+		int done = is_done(s, piece, doubts_absence);
 
-		if ((rc = is_done(s, piece, doubts_absence)) < 0)
-			return rc;
-		if (rc)
+		if (done < 0)
+			return done;
+		if (done)
 			plan->marks[piece] = PLAN_DONE;
+		else if (each_notes_is_tried(notes, piece))
+			plan->marks[piece] = PLAN_TRIED;
 		else
-			plan->marks[piece] = each_notes_is_tried(notes, piece) ? PLAN_TRIED : PLAN_UNTRIED;
+			plan->marks[piece] = PLAN_UNTRIED;
 		rc = step(s);
 	}
 	return rc;
@@ -342,7 +367,9 @@ int each_survey(struct each_plan *plan, const struct each_notes *notes, enum eac
 
 	s.limit.deadline_ns = NEVER;
 	plan->id = 0;
-	if (s.sightings && s.directories && (rc = list_directories(&s)) == 0)
+	if (s.sightings && s.directories)
+		rc = list_directories(&s);
+	if (rc == 0)
 		rc = mark_pieces(&s, plan, notes);
 	release(&s);
 	return rc;

@@ -39,7 +39,8 @@ static int acquire(const struct each_team *t, const char *key, struct paxshm_acq
 	if (rc < 0)
 		return rc;
 	how.size = sizeof(how);
-	if ((rc = lock_acquire_within(l, &how, limit, grant)) == 0)
+	rc = lock_acquire_within(l, &how, limit, grant);
+	if (rc == 0)
 		*ret_lock = l;
 	else
 		paxshm_lock_unref(l);
@@ -97,8 +98,9 @@ int each_team_read_plan(struct each_team *t, struct each_team_plan *ret)
 {
 	size_t len = 0;
 	int rc = paxshm_lock_value(t->turn, ret, sizeof(*ret), &len);
+	bool has_no_plan = rc == -ENODATA || rc == -ENOTRECOVERABLE || rc == -ERANGE;
 
-	if (rc < 0 && rc != -ENODATA && rc != -ENOTRECOVERABLE && rc != -ERANGE)
+	if (rc < 0 && !has_no_plan)
 		return rc;
 	if (len != sizeof(*ret))
 		*ret = (struct each_team_plan){};
@@ -111,7 +113,9 @@ int each_team_publish(struct each_team *t, struct each_team_plan plan, struct ea
 	delete_plan(t, old);
 	int rc = paxshm_lock_set_value(t->turn, &plan, sizeof(plan));
 
-	return rc == 0 && plan.n_undone ? set_cursor(t, plan.id, "0") : rc;
+	if (rc != 0 || !plan.n_undone)
+		return rc;
+	return set_cursor(t, plan.id, "0");
 }
 
 int each_team_advance(struct each_team *t, uint64_t plan, uint32_t n, uint32_t *ret_position)
@@ -124,7 +128,9 @@ int each_team_advance(struct each_team *t, uint64_t plan, uint32_t n, uint32_t *
 
 	if (rc == -ETIMEDOUT || rc == -ECONNRESET)
 		return -EAGAIN;
-	if (rc < 0 && rc != -ENODATA && rc != -ENOTRECOVERABLE && rc != -EILSEQ)
+	bool has_no_cursor = rc == -ENODATA || rc == -ENOTRECOVERABLE || rc == -EILSEQ;
+
+	if (rc < 0 && !has_no_cursor)
 		return rc;
 	*ret_position = position < 0 ? UINT32_MAX : (uint32_t)MIN(position, UINT32_MAX);
 	return 0;
@@ -171,7 +177,9 @@ static int enter(struct each_team *t, const char *key, void (*if_first)(struct e
 	}
 	rc = acquire(t, key, (struct paxshm_acquire){ .mode = PAXSHM_PR }, at_most(limit, t->patience_ns), nullptr,
 		     lock);
-	return rc == -ETIMEDOUT ? wait_limit_over(limit) : rc;
+	if (rc == -ETIMEDOUT) /* This is an error only if the caller's own limit has ended the wait. */
+		return wait_limit_over(limit);
+	return rc;
 }
 
 /* The first member erases what killed workers have left. */
@@ -185,9 +193,14 @@ static int enter_members(struct each_team *t, struct wait_limit limit)
 int each_team_join(struct each_team *t, bool is_array, struct wait_limit limit)
 {
 	char key[KEY_BYTES];
-	int rc = is_array ? 0 : enter(t, make_key(t, "run", t->notes->run, key), restart_run, limit, &t->run);
 
-	return rc < 0 ? rc : enter_members(t, limit);
+	if (!is_array) {
+		int rc = enter(t, make_key(t, "run", t->notes->run, key), restart_run, limit, &t->run);
+
+		if (rc < 0)
+			return rc;
+	}
+	return enter_members(t, limit);
 }
 
 static void leave_members(struct each_team *t)
@@ -255,7 +268,9 @@ static int await_turn(struct each_team *t, struct wait_limit limit, struct paxsh
 	if (rc == -EBUSY || rc == -ENETUNREACH)
 		rc = acquire(t, key, (struct paxshm_acquire){}, at_most(limit, MIN(SLICE_NS, t->patience_ns)), grant,
 			     &t->turn);
-	return rc == -ETIMEDOUT && wait_limit_over(limit) == 0 ? -EAGAIN : rc;
+	if (rc == -ETIMEDOUT && wait_limit_over(limit) == 0) /* Only this slice of the wait is over. */
+		return -EAGAIN;
+	return rc;
 }
 
 int each_team_take_turn(struct each_team *t, struct wait_limit limit)
@@ -287,8 +302,9 @@ bool each_team_stays(struct each_team *t)
 {
 	char key[KEY_BYTES];
 
-	return t->stay ||
-	       acquire_briefly(t, make_key(t, "stay", t->notes->run, key), PAXSHM_NOWAIT, nullptr, &t->stay) != -EBUSY;
+	if (t->stay)
+		return true;
+	return acquire_briefly(t, make_key(t, "stay", t->notes->run, key), PAXSHM_NOWAIT, nullptr, &t->stay) != -EBUSY;
 }
 
 void each_team_stop_staying(struct each_team *t)

@@ -43,7 +43,9 @@ void each_wait_explain(const struct each_notes *notes, paxshm_session *s, uint64
 				      .looks = (uint32_t)(waited_ns / NS_PER_S) };
 
 	wait_notice_look(&notice);
-	if (!notice.is_told && notice.has_named_holder == is_worker)
+	bool has_printed = notice.is_told || notice.has_named_holder != is_worker;
+
+	if (!has_printed)
 		return;
 	int fd = each_notes_create(notes, told);
 

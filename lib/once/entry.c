@@ -33,7 +33,9 @@ bool entry_exists(const char *path)
 
 bool time_is_before(struct timespec a, struct timespec b)
 {
-	return a.tv_sec != b.tv_sec ? a.tv_sec < b.tv_sec : a.tv_nsec < b.tv_nsec;
+	if (a.tv_sec != b.tv_sec)
+		return a.tv_sec < b.tv_sec;
+	return a.tv_nsec < b.tv_nsec;
 }
 
 const char *entry_parent(const char *path, char ret[ENTRY_PATH_BYTES])
@@ -59,9 +61,11 @@ bool entry_is_empty(const char *path, const char *ignored)
 
 	if (fd < 0)
 		return errno == ENOENT;
-	while (!found && (len = syscall(SYS_getdents64, fd, entries, sizeof(entries))) > 0)
+	do {
+		len = syscall(SYS_getdents64, fd, entries, sizeof(entries));
 		for (long at = 0; !found && at < len; at += ((struct dirent64 *)(entries + at))->d_reclen)
 			found = counts(entries + at + offsetof(struct dirent64, d_name), ignored);
+	} while (len > 0 && !found);
 	close(fd);
 	return len == 0;
 }
@@ -97,9 +101,8 @@ int entry_create_for_all(const char *path, const char *text)
 	return create(path, text, true);
 }
 
-int entry_remove(const char *path, const char *unused)
+int entry_remove(const char *path, const char *)
 {
-	(void)unused;
 	return unlink(path) < 0 ? -errno : 0;
 }
 

@@ -44,7 +44,10 @@ int inputs_init(struct inputs *in, const struct paxshm_inputs *from)
 	if (from->stamp)
 		in->of_text =
 			(struct once_stamp){ .is_set = true, .hash = hash_bytes(1, from->stamp, strlen(from->stamp)) };
-	if (from->n_paths && !(in->paths = calloc(from->n_paths, sizeof(*in->paths))))
+	if (!from->n_paths)
+		return 0;
+	in->paths = calloc(from->n_paths, sizeof(*in->paths));
+	if (!in->paths)
 		return -ENOMEM;
 	for (unsigned i = 0; rc == 0 && i < from->n_paths; i++)
 		rc = add_path(in, from->paths[i]);
@@ -130,8 +133,12 @@ static int add_input(struct inputs *in, const char *input, const char *output, u
 		return rc;
 	if (is_within(output, path) || is_within(path, output))
 		return -EINVAL;
-	if ((rc = path_still_exists(path, 0, &attributes)) <= 0)
-		return rc < 0 ? rc : -ENOENT;
+	int exists = path_still_exists(path, 0, &attributes);
+
+	if (exists < 0)
+		return exists;
+	if (!exists)
+		return -ENOENT;
 	if (S_ISDIR(attributes.st_mode))
 		return add_directory(in, path, sum);
 	if (!S_ISREG(attributes.st_mode))

@@ -67,7 +67,9 @@ int marker_check(const char *directory, const char *given, const struct stat *at
 	}
 	if (marker_beside(given, marker))
 		rc = path_still_exists(marker, 0, &of_marker);
-	return rc == 0 ? -EISDIR : MIN(rc, 0);
+	if (rc == 0)
+		return -EISDIR;
+	return MIN(rc, 0);
 }
 
 struct once_stamp marker_read_stamp(const char *directory)
@@ -113,7 +115,9 @@ static int create_or_replace(const char *marker, const char *text)
 	(void)unlink(next);
 	int rc = entry_create(next, text);
 
-	return rc < 0 ? rc : entry_move_here(marker, next);
+	if (rc < 0)
+		return rc;
+	return entry_move_here(marker, next);
 }
 
 static int write_inside(const char *directory, struct once_stamp stamp, entry_change *create)

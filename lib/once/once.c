@@ -37,7 +37,9 @@ int paxshm_once_new(const char *path, const struct paxshm_inputs *from, enum onc
 	once->attempt.watch = -1;
 	int rc = inputs_init(&once->attempt.inputs, from);
 
-	if (rc < 0 || (rc = output_resolve(&once->attempt.output, path)) < 0) {
+	if (rc == 0)
+		rc = output_resolve(&once->attempt.output, path);
+	if (rc < 0) {
 		paxshm_once_free(once);
 		return rc;
 	}
@@ -113,7 +115,8 @@ static int acquire(const struct wait *w, paxshm_lock_handle *l, const struct pax
 	return lock_acquire_within(l, how, w->limit, how->mode == PAXSHM_PR ? NULL : w->grant);
 }
 
-/* The environment alone proves no enclosing lock, because a background process keeps it after the release. */
+/* An enclosing lock that the environment names must also be held still, because a background process keeps its
+ * environment after the release. */
 bool once_waits_for_itself(paxshm_session *s, const char *key)
 {
 	struct paxshm_lock_info info = PAXSHM_INIT(info);
@@ -130,11 +133,28 @@ bool once_waits_for_itself(paxshm_session *s, const char *key)
 	return paxshm_look(s, key, len, &info) == 0 && info.mode == PAXSHM_PR && info.owner.pid;
 }
 
-/* Acquires the exclusive lock unless the work gets done meanwhile. Returns 1 with the lock, 0 or an error. A try is all
- * that a lone caller needs. The others wait for the shared lock, so that they all look at the same time. */
+/* Waits for the shared lock, and looks at the output under it. So all who have waited for one attempt look at the same
+ * time. Returns as attempt_look(), or an error of the acquire. */
+static int look_after_holder(const struct wait *w, paxshm_lock_handle *l)
+{
+	struct paxshm_acquire shared = *w->how;
+
+	shared.mode = PAXSHM_PR;
+	shared.flags |= ACQUIRE_ONLY_LOOKS;
+	int rc = acquire(w, l, &shared);
+
+	if (rc < 0)
+		return rc;
+	rc = attempt_look_again(&w->once->attempt);
+	(void)lock_undo(l);
+	return rc;
+}
+
+/* Acquires the exclusive lock unless the work gets done meanwhile. Returns 1 with the lock, 0 or an error. It begins
+ * with a try, which is all that a lone caller needs. */
 static int acquire_unless_done(const struct wait *w, paxshm_lock_handle *l)
 {
-	struct paxshm_acquire try = *w->how, shared = *w->how;
+	struct paxshm_acquire try = *w->how;
 	bool may_wait = !(w->how->flags & PAXSHM_NOWAIT);
 
 	try.flags |= PAXSHM_NOWAIT;
@@ -142,22 +162,22 @@ static int acquire_unless_done(const struct wait *w, paxshm_lock_handle *l)
 		try.no_quorum = PAXSHM_RETURN;
 	int rc = acquire(w, l, &try);
 
-	if (rc == -EBUSY && may_wait && !w->how->deadline_ns && once_waits_for_itself(l->session, (const char *)l->key))
+	if (rc >= 0)
+		return 1;
+	if (!may_wait)
+		return rc;
+	if (rc == -EBUSY && !w->how->deadline_ns && once_waits_for_itself(l->session, (const char *)l->key))
 		return -EDEADLK;
 	/* A try also fails after a long outage, for which the caller may want to wait. */
-	if ((rc == -EBUSY || rc == -ENETUNREACH) && may_wait) {
-		shared.mode = PAXSHM_PR;
-		shared.flags |= ACQUIRE_ONLY_LOOKS;
-		if ((rc = acquire(w, l, &shared)) < 0)
-			return rc;
-		rc = attempt_look_again(&w->once->attempt);
-		(void)lock_undo(l);
-		if (rc <= 0)
-			return rc;
-		rc = acquire(w, l, w->how);
-	} else if (rc == -ETIMEDOUT && may_wait) { /* After the deadline, there is time for only one more grant. */
-		rc = acquire(w, l, w->how);
+	if (rc == -EBUSY || rc == -ENETUNREACH) {
+		int state = look_after_holder(w, l);
+
+		if (state <= 0)
+			return state;
+	} else if (rc != -ETIMEDOUT) { /* After the deadline, there is time for only one more grant: the next one. */
+		return rc;
 	}
+	rc = acquire(w, l, w->how);
 	return rc < 0 ? rc : 1;
 }
 
@@ -170,7 +190,9 @@ static int check_before_moving(const struct wait *w, paxshm_lock_handle *l)
 	if (w->driver)
 		w->driver->before_moving();
 	file_key_make(paxshm_once_path(w->once), key);
-	return strcmp(key, w->once->key) == 0 ? lock_check_after_pause(l) : -ESTALE;
+	if (strcmp(key, w->once->key) != 0)
+		return -ESTALE;
+	return lock_check_after_pause(l);
 }
 
 /* Returns as paxshm_once_acquire(). The first caller in a job's queue only looks. The records of the inputs
@@ -178,32 +200,48 @@ static int check_before_moving(const struct wait *w, paxshm_lock_handle *l)
 static int begin_under_lock(const struct wait *w, paxshm_lock_handle *l)
 {
 	struct attempt *a = &w->once->attempt;
-	int state = attempt_look_again(a), rc;
+	bool is_queue = !key_is_of_file(l->key, l->key_len);
+	int state = attempt_look_again(a);
 
-	if (state <= 0 || !key_is_of_file(l->key, l->key_len))
-		return MIN(state, 1);
-	if ((rc = unfinished_input_check(&a->inputs, l->session)) < 0)
-		return rc;
-	if (attempt_survey(a) && (rc = check_before_moving(w, l)) < 0)
+	if (state <= 0)
+		return state;
+	if (is_queue)
+		return 1;
+	int rc = unfinished_input_check(&a->inputs, l->session);
+
+	if (rc == 0 && attempt_survey(a))
+		rc = check_before_moving(w, l);
+	if (rc < 0)
 		return rc;
 	return attempt_begin(a, state);
+}
+
+/* The lock of the queue is the library's own, so it appears in no notice of a deadlock. */
+static int ref_lock(const struct wait *w, paxshm_session *s, const char *key, paxshm_lock_handle **ret_lock)
+{
+	size_t len = strlen(key);
+	bool is_queue = !key_is_of_file(key, len);
+
+	if (is_queue && !w->driver)
+		return handle_ref(s, key, len, ret_lock);
+	return paxshm_lock_ref(s, key, len, ret_lock);
 }
 
 /* Returns as paxshm_once_acquire(). Only the result 1 leaves a held lock, in *ret_lock. */
 static int lock_if_needed(const struct wait *w, paxshm_session *s, const char *key, paxshm_lock_handle **ret_lock)
 {
-	bool is_queue = !key_is_of_file(key, strlen(key));
 	paxshm_lock_handle *l;
-	/* The lock of the queue is the library's own, so it appears in no notice of a deadlock. */
-	int rc = (is_queue && !w->driver ? handle_ref : paxshm_lock_ref)(s, key, strlen(key), &l);
+	int rc = ref_lock(w, s, key, &l);
 
 	if (rc < 0)
 		return rc;
 	rc = acquire_unless_done(w, l);
 	if (rc == -ENETUNREACH && w->how->no_quorum == PAXSHM_FAIL && !w->driver)
 		agent_grant_fail(l);
-	if (rc > 0 && (rc = begin_under_lock(w, l)) <= 0) {
-		lock_undo(l);
+	if (rc > 0) {
+		rc = begin_under_lock(w, l);
+		if (rc <= 0)
+			lock_undo(l);
 		if (rc == -ENOSPC && !w->driver) /* A program would take this for a full lock table. */
 			rc = -EDQUOT;
 	}
@@ -214,8 +252,9 @@ static int lock_if_needed(const struct wait *w, paxshm_session *s, const char *k
 	return rc;
 }
 
-/* The first caller in the queue may be waiting for a lock that this one holds. A site's space has another name than
- * the job's, so its enclosing locks cannot be recognised yet; but a node joins nothing there. */
+/* Returns whether the caller may hold the file's lock already. It must then skip the queue, whose first caller may be
+ * waiting for that very lock. At a site, every enclosing lock counts: the site's space has another name than the job's,
+ * so the right one cannot be recognised yet. The queue saves nothing there, because no node has to join. */
 static bool must_skip_queue(paxshm_session *s, const char *key)
 {
 	size_t len = strlen(key);
@@ -243,8 +282,11 @@ int paxshm_once_acquire(paxshm_once *once, paxshm_session *s, const struct paxsh
 	w.limit.outwaits_agent = !(how->flags & PAXSHM_NOWAIT) && how->no_quorum == PAXSHM_RETRY;
 	if (files_are_elsewhere(s, once->key, len)) {
 		snprintf(queue, sizeof(queue), ONCE_QUEUE "%s", once->key);
-		if (!must_skip_queue(s, once->key) && (rc = lock_if_needed(&w, s, queue, &once->queue)) <= 0)
-			return rc;
+		if (!must_skip_queue(s, once->key)) {
+			rc = lock_if_needed(&w, s, queue, &once->queue);
+			if (rc <= 0)
+				return rc;
+		}
 		if (driver)
 			s = driver->open_files();
 		else
@@ -290,7 +332,10 @@ static void release(paxshm_lock_handle **l, bool has_ended)
 {
 	if (!*l)
 		return;
-	(void)(has_ended ? lock_release_now(*l) : lock_undo(*l));
+	if (has_ended)
+		(void)lock_release_now(*l);
+	else
+		(void)lock_undo(*l);
 	paxshm_lock_unref(*l);
 	*l = NULL;
 }
@@ -367,13 +412,17 @@ int paxshm_once_begin_from(paxshm_session *s, const char *path, const struct pax
 	paxshm_once *once;
 	int rc = session_check(s);
 
-	if (rc < 0 || (rc = once_split_options(how, &plain, &mode)) < 0)
+	if (rc == 0)
+		rc = once_split_options(how, &plain, &mode);
+	if (rc < 0)
 		return rc;
 	if (!path || !ret_once || (grant && grant->size < sizeof(*grant)))
 		return -EINVAL;
-	if ((rc = paxshm_once_new(path, from, mode, &once)) < 0)
+	rc = paxshm_once_new(path, from, mode, &once);
+	if (rc < 0)
 		return rc;
-	if ((rc = paxshm_once_look(once)) > 0)
+	rc = paxshm_once_look(once);
+	if (rc > 0)
 		rc = paxshm_once_acquire(once, s, &plain, grant, NULL);
 	if (rc == 1) {
 		*ret_once = once;
@@ -393,5 +442,7 @@ int paxshm_once_begin(paxshm_session *s, const char *path, const struct paxshm_a
 
 int paxshm_once_end(paxshm_once *once, int done)
 {
-	return once ? paxshm_once_end_as(once, done ? ONCE_SUCCEEDED : ONCE_FAILED) : -EINVAL;
+	if (!once)
+		return -EINVAL;
+	return paxshm_once_end_as(once, done ? ONCE_SUCCEEDED : ONCE_FAILED);
 }

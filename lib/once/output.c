@@ -19,7 +19,9 @@ static struct once_stamp read_stamp(const char *path)
 
 	if (lstat(path, &attributes) < 0)
 		return (struct once_stamp){ 0 };
-	return S_ISDIR(attributes.st_mode) ? marker_read_stamp(path) : store_read_stamp(path, &attributes);
+	if (S_ISDIR(attributes.st_mode))
+		return marker_read_stamp(path);
+	return store_read_stamp(path, &attributes);
 }
 
 /* ---- the path ---- */
@@ -85,7 +87,8 @@ static int exists_without_record(struct output *o, bool reads_stamp, struct stat
 		return rc;
 	if (reads_stamp)
 		o->stamp = read_stamp(o->path);
-	if ((rc = record_exists(o->path)) != 0)
+	rc = record_exists(o->path);
+	if (rc != 0)
 		return MIN(rc, 0);
 	return path_still_exists(o->path, 0, ret);
 }

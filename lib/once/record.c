@@ -48,7 +48,9 @@ static int find(struct record *r, const char *file)
 	struct stat attributes;
 
 	for (struct ancestor a = { 0 }; go_up(r, file, &a);) {
-		int rc = entry_stat(r->path, &attributes) ? path_still_exists(r->path, 0, &attributes) : 0;
+		if (entry_stat(r->path, &attributes) == 0) /* Only a record that seems to exist costs a request. */
+			continue;
+		int rc = path_still_exists(r->path, 0, &attributes);
 
 		if (rc && rc != -ENAMETOOLONG)
 			return rc;
@@ -72,14 +74,18 @@ static int create(struct record *r, const char *file, struct once_stamp stamp)
 	char text[STAMP_TEXT_BYTES];
 	int rc = create_in_nearest(r, file, stamp_format(stamp, "", text), true);
 
-	return rc < 0 ? create_in_nearest(r, file, text, false) : 0;
+	if (rc < 0)
+		rc = create_in_nearest(r, file, text, false);
+	return rc;
 }
 
 int record_ensure(struct record *r, const char *file, struct once_stamp stamp)
 {
 	int rc = find(r, file);
 
-	return rc == 0 ? create(r, file, stamp) : MIN(rc, 0);
+	if (rc == 0)
+		return create(r, file, stamp);
+	return MIN(rc, 0);
 }
 
 /* It uses access() and not AT_EACCESS, which glibc before 2.33 may answer from the mode bits alone. */
@@ -142,9 +148,10 @@ static void locate_copy(const char *file, struct copy *ret)
 		snprintf(ret->path, sizeof(ret->path), "%s/" RECORD_NAME, directory, record_hash(file));
 }
 
-/* A file that is older than the attempt is not its output, but has the same path on another node's disk. Neither is
- * that of another user, who may have finished the work and cannot remove this user's copy. A finished directory is as
- * old as its marker, because tasks may write in it. */
+/* Returns whether a copy exists, and describes this very file. A file that is older than the attempt is not its output:
+ * it only has the same path, on another node's disk. Another user's file does not count either, because that user may
+ * have finished the work, and cannot remove this user's copy. A finished directory is as old as its marker, because
+ * tasks may write in it. */
 static bool copy_counts(const char *file, const struct copy *copy)
 {
 	char marker[ENTRY_PATH_BYTES];
@@ -158,7 +165,7 @@ static bool copy_counts(const char *file, const struct copy *copy)
 	return output.st_uid == of_copy.st_uid && !time_is_before(output.st_ctim, of_copy.st_mtim);
 }
 
-/* If this fails, the record alone must do. */
+/* A failure is ignored, because the record alone suffices in most cases. */
 static void create_copy(const char *file, struct copy *ret)
 {
 	locate_copy(file, ret);
@@ -219,7 +226,10 @@ int record_renew(struct record *r, const char *file, struct once_stamp stamp)
 	} else if (rc == 0) {
 		rc = create(r, file, stamp);
 	}
-	if (rc < 0 || (rc = entry_stat(r->path, &record)) <= 0)
+	if (rc < 0)
+		return rc;
+	rc = entry_stat(r->path, &record);
+	if (rc <= 0)
 		return rc;
 	create_copy(file, &copy);
 	(void)utimensat(AT_FDCWD, copy.path, (struct timespec[]){ record.st_mtim, record.st_mtim }, 0);
@@ -243,7 +253,9 @@ int record_remove(const struct record *r, const char *file)
 
 	if (rc == -ENOENT)
 		return had_copy;
-	return rc < 0 ? fail_to_remove(r->path, rc) : 1;
+	if (rc < 0)
+		return fail_to_remove(r->path, rc);
+	return 1;
 }
 
 int record_find_and_remove(const char *file)
@@ -251,7 +263,9 @@ int record_find_and_remove(const char *file)
 	struct record r;
 	int rc = find(&r, file);
 
+	if (rc < 0)
+		return rc;
 	if (rc == 0)
 		*r.path = '\0';
-	return rc < 0 ? rc : record_remove(&r, file);
+	return record_remove(&r, file);
 }

@@ -228,8 +228,11 @@ int saved_add_old(const char *file, struct once_stamp stamp, char ret[ENTRY_PATH
 		return 0;
 	int rc = write_stamp(file, OLD_STAMP, stamp);
 
-	if (rc == 0 && (rc = store_put(file, OLD, entry_move_here, file, ret)) == -EACCES)
-		rc = entry_move_here(store_beside(file, OLD, ret), file);
+	if (rc == 0) {
+		rc = store_put(file, OLD, entry_move_here, file, ret);
+		if (rc == -EACCES) /* Another user's directory can only be renamed in its parent. */
+			rc = entry_move_here(store_beside(file, OLD, ret), file);
+	}
 	if (rc < 0) {
 		*ret = '\0';
 		remove_stamp(file, OLD_STAMP);
@@ -248,7 +251,9 @@ int saved_restore_old(const char *file, const char *old)
 		stamp = read_stamp(file, OLD_STAMP);
 	int rc = store_write_stamp(file, stamp, attributes.st_mtime);
 
-	if (rc < 0 || (rc = entry_force(entry_move_here, file, old)) < 0)
+	if (rc == 0)
+		rc = entry_force(entry_move_here, file, old);
+	if (rc < 0)
 		return rc;
 	remove_stamp(file, OLD_STAMP);
 	store_tidy(file);

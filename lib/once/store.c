@@ -97,6 +97,11 @@ static bool has_acl(const char *path)
 	return getxattr(path, "system.posix_acl_access", NULL, 0) > 0;
 }
 
+static bool lacks_acl_of_parent(const char *store, const char *parent)
+{
+	return has_acl(parent) && !has_acl(store);
+}
+
 /* The group gets no permission to write if it is another one, or if the parent's bits for it are only the mask of an
  * ACL. */
 void store_follow_parent(const char *store)
@@ -116,7 +121,7 @@ void store_follow_parent(const char *store)
 	if (fd < 0)
 		return;
 	has_group = has_group || fchown(fd, (uid_t)-1, parent.st_gid) == 0;
-	if (!(mode & S_IWOTH) && (!has_group || (has_acl(directory) && !has_acl(store))))
+	if (!(mode & S_IWOTH) && (!has_group || lacks_acl_of_parent(store, directory)))
 		mode &= ~(mode_t)S_IWGRP;
 	(void)fchmod(fd, mode & ALLPERMS);
 	close(fd);
@@ -136,18 +141,22 @@ static void hide_from_git(const char *store)
 		(void)store_write_text(path, "*\n");
 }
 
-static int make_directory(const char *path, const char *unused)
+static int make_directory(const char *path, const char *)
 {
-	(void)unused;
-	return mkdir(path, 0777) < 0 && errno != EEXIST ? -errno : 0;
+	if (mkdir(path, 0777) < 0 && errno != EEXIST)
+		return -errno;
+	return 0;
 }
 
 static int prepare(const char *store)
 {
 	int rc = check_writable(store);
 
-	if (rc == -ENOENT && (rc = entry_force(make_directory, store, NULL)) == 0)
-		rc = check_writable(store);
+	if (rc == -ENOENT) {
+		rc = entry_force(make_directory, store, NULL);
+		if (rc == 0)
+			rc = check_writable(store);
+	}
 	if (rc == 0) {
 		store_follow_parent(store);
 		hide_from_git(store);
@@ -199,7 +208,8 @@ static int put(const char *path, entry_change *create, const char *argument)
 	for (unsigned i = 0; i < PUT_TRIES && (rc == -ENOENT || rc == -ESTALE); i++) {
 		if (i > 0)
 			path_refresh(store);
-		if ((rc = prepare(store)) == 0)
+		rc = prepare(store);
+		if (rc == 0)
 			rc = create(path, argument);
 	}
 	return rc == -ESTALE ? -EIO : rc; /* Callers would take -ESTALE for a lost lock. */

@@ -58,12 +58,16 @@ static int check_input(paxshm_session *s, const char *input)
 	struct stat own;
 	int rc = path_resolve_now(input, target);
 
-	if (rc < 0 || (rc = check_file(s, target)) < 0)
+	if (rc == 0)
+		rc = check_file(s, target);
+	if (rc < 0)
 		return rc;
 	if (lstat(input, &own) < 0 || !S_ISLNK(own.st_mode))
 		return 0;
 	rc = output_resolve(&link, input);
-	return rc < 0 ? rc : check_file(s, link.path);
+	if (rc < 0)
+		return rc;
+	return check_file(s, link.path);
 }
 
 int unfinished_input_check(struct inputs *in, paxshm_session *s)

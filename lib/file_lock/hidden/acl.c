@@ -44,10 +44,16 @@ static mode_t named_rights_of_entry(const struct entry *e, size_t name_len)
 {
 	bool is_named = name_len && e->name[name_len - 1] != '@';
 	uint32_t rights = ntohl(e->rights);
+	bool grants_here = ntohl(e->type) == ACE_ALLOWS && !(ntohl(e->flags) & ACE_IS_ONLY_INHERITED);
+	mode_t mode = 0;
 
-	if (!is_named || ntohl(e->type) != ACE_ALLOWS || ntohl(e->flags) & ACE_IS_ONLY_INHERITED)
+	if (!is_named || !grants_here)
 		return 0;
-	return (rights & ACE_WRITE_DATA ? S_IWOTH : 0) | (rights & ACE_EXECUTE ? S_IXOTH : 0);
+	if (rights & ACE_WRITE_DATA)
+		mode |= S_IWOTH;
+	if (rights & ACE_EXECUTE)
+		mode |= S_IXOTH;
+	return mode;
 }
 
 /* A list that is too long for the buffer, or is cut short, may allow anything. */
@@ -80,7 +86,9 @@ mode_t acl_named_rights(const char *path, mode_t mode, enum mount_kind kind)
 
 	if (kind == MOUNT_NFS4)
 		return named_rights_on_nfs4(path);
-	return most && getxattr(path, POSIX_ACL, NULL, 0) > 0 ? most : 0;
+	if (most && getxattr(path, POSIX_ACL, NULL, 0) > 0)
+		return most;
+	return 0;
 }
 
 /* Appends an entry that allows what the lowest three bits of `mode` do, and returns the new end of the list. */
@@ -88,8 +96,13 @@ static uint32_t *append_entry(uint32_t *end, const char *name, mode_t mode, uint
 {
 	struct entry *e = (struct entry *)end;
 	size_t name_len = strlen(name);
+	uint32_t rights = more_rights;
 
-	e->rights = htonl((mode & S_IROTH ? ACE_READ : 0) | (mode & S_IWOTH ? ACE_WRITE : 0) | more_rights);
+	if (mode & S_IROTH)
+		rights |= ACE_READ;
+	if (mode & S_IWOTH)
+		rights |= ACE_WRITE;
+	e->rights = htonl(rights);
 	e->name_len = htonl((uint32_t)name_len);
 	memcpy(e->name, name, name_len);
 	return end + words_of_entry(name_len);

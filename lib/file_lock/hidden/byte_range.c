@@ -49,7 +49,9 @@ static int lock_bytes(int fd, short type, off_t start, off_t len)
 		return 0;
 	if (errno == ENOLCK || errno == ENOSYS || errno == EOPNOTSUPP || errno == EINVAL)
 		return -ENOLCK;
-	return errno == EAGAIN || errno == EACCES ? -EBUSY : -errno;
+	if (errno == EAGAIN || errno == EACCES)
+		return -EBUSY;
+	return -errno;
 }
 
 /* Returns a lock that conflicts with the given one. If there is none, its type is F_UNLCK. */
@@ -103,7 +105,8 @@ static bool has_other_writer(const struct byte_range *r, int fd)
 	return writer.l_type != F_UNLCK && !is_own_span(r, writer);
 }
 
-/* Looks at the last byte of each block, which the holders of this service take last. */
+/* Returns whether another service has locked its span, which contains one of this service's blocks. It tests the last
+ * byte of each block, which this service's own holders are least likely to have. */
 static bool has_other_span(const struct byte_range *r, int fd)
 {
 	off_t last = start_of_span(r) - 1;
@@ -111,7 +114,8 @@ static bool has_other_span(const struct byte_range *r, int fd)
 	return is_locked(fd, F_WRLCK, last, 1) || is_locked(fd, F_WRLCK, last + LAP_BYTES, 1);
 }
 
-/* A single byte that is locked belongs to another holder of this service, so the next one is tried. */
+/* Write-locks one byte in each of this service's blocks. A lock of a single byte belongs to another holder of this
+ * service, so the next byte is tried. A longer lock is the span of another service. */
 static int lock_own_bytes(const struct byte_range *r, int fd)
 {
 	for (off_t i = 0; i < BLOCK_BYTES; i++) {
@@ -130,8 +134,8 @@ static int lock_own_bytes(const struct byte_range *r, int fd)
 	return -EBUSY;
 }
 
-/* While that writer has the span, no other service has the file. So the bytes suffice if it is still there after
- * they have been taken. */
+/* Takes the lock while a former writer of this service still has the span. No other service has the file during that
+ * time, so the two bytes suffice if that writer is still there after they have been taken. */
 static int lock_behind_own_writer(struct byte_range *r, int fd)
 {
 	if (r->is_read_only || !has_own_writer(r, fd))
@@ -139,29 +143,38 @@ static int lock_behind_own_writer(struct byte_range *r, int fd)
 	int rc = lock_own_bytes(r, fd);
 
 	r->excludes_readers = r->is_shared;
-	return rc == 0 && !has_own_writer(r, fd) ? -EBUSY : rc;
+	if (rc == 0 && !has_own_writer(r, fd))
+		return -EBUSY;
+	return rc;
 }
 
 static int hold(struct byte_range *r, int fd)
 {
 	bool wants_whole_span = !r->is_shared && !r->permits && !r->is_read_only;
-	int rc = wants_whole_span ? lock_bytes(fd, F_WRLCK, start_of_span(r), SPAN_BYTES) : -EBUSY;
+	int rc;
 
-	if (rc != -EBUSY)
-		return rc;
+	if (wants_whole_span) {
+		rc = lock_bytes(fd, F_WRLCK, start_of_span(r), SPAN_BYTES);
+		if (rc != -EBUSY)
+			return rc;
+	}
 	rc = lock_bytes(fd, F_RDLCK, start_of_span(r), SPAN_BYTES);
 	if (rc == -EBUSY)
 		return lock_behind_own_writer(r, fd);
 	if (rc || r->is_shared)
 		return rc;
-	if (r->is_read_only) /* The read lock keeps all writers out, but it can only wait for the readers. */
+	/* A writer with a read-only descriptor keeps other writers out with its read lock. It cannot keep readers out,
+	 * and only waits until there are none. */
+	if (r->is_read_only)
 		return has_other_span(r, fd) ? -EBUSY : 0;
 	return lock_own_bytes(r, fd);
 }
 
 static int test(const struct byte_range *r, int fd)
 {
-	return has_other_writer(r, fd) || has_other_span(r, fd) ? -EBUSY : 0;
+	if (has_other_writer(r, fd) || has_other_span(r, fd))
+		return -EBUSY;
+	return 0;
 }
 
 /* ---- waiters: their marks lie in the bytes of a second hash of the file, in one block for each second ---- */
@@ -196,8 +209,11 @@ static int lock_range(struct byte_range *r, int fd)
 	int rc = r->purpose == BYTE_RANGE_TEST ? test(r, fd) : hold(r, fd);
 
 	r->has_waiters = r->looks_for_waiters && has_marks(r, fd);
-	/* A writer could not enter beside the present readers, so it would gain nothing if this one yielded. */
-	if (r->has_waiters && rc == 0 && r->is_shared && is_locked(fd, F_WRLCK, start_of_span(r), SPAN_BYTES))
+	bool reader_would_yield = r->has_waiters && rc == 0 && r->is_shared;
+
+	/* A reader does not yield while other readers hold the file, because a waiting writer could not enter
+	 * anyway. */
+	if (reader_would_yield && is_locked(fd, F_WRLCK, start_of_span(r), SPAN_BYTES))
 		r->has_waiters = false;
 	return rc;
 }
@@ -267,7 +283,10 @@ static int keep_mapping(struct byte_range *r, int fd)
 static int keep_descriptor(struct byte_range *r, int fd)
 {
 	struct stat st;
-	int copy = fstat(fd, &st) < 0 ? -1 : fcntl(fd, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
+
+	if (fstat(fd, &st) < 0)
+		return -errno;
+	int copy = fcntl(fd, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
 
 	if (copy < 0)
 		return -errno;
@@ -297,7 +316,9 @@ int byte_range_lock(struct byte_range *r, int fd)
 
 	if (rc)
 		return rc;
-	return r->mount.kind == MOUNT_NFS3 ? lock_through_daemon(r, fd) : lock_range(r, fd);
+	if (r->mount.kind == MOUNT_NFS3)
+		return lock_through_daemon(r, fd);
+	return lock_range(r, fd);
 }
 
 void byte_range_unlock(struct byte_range *r)

@@ -14,28 +14,42 @@
 #define NO_LUSTRE_OBJECT (O_NOCTTY | O_ASYNC) /* Lustre gives the file no object on a data server */
 #define PLAIN_IN_SHELL "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-+@"
 
+/* Returns 0 if the descriptor is of a regular file, -ENXIO if it is of another kind, or an error of fstat(2). */
+static int check_regular(int fd, struct stat *ret)
+{
+	if (fstat(fd, ret) < 0)
+		return -errno;
+	return S_ISREG(ret->st_mode) ? 0 : -ENXIO;
+}
+
 int hidden_file_open(const char *path, int flags, struct stat *ret)
 {
 	int fd = open(path, flags | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC | NO_LUSTRE_OBJECT);
 
 	if (fd < 0 && errno == EWOULDBLOCK) /* A file server on this host is recalling a delegation. */
 		return -EIO;
+	if (fd < 0 && (errno == ELOOP || errno == EISDIR))
+		return -ENXIO;
 	if (fd < 0)
-		return errno == ELOOP || errno == EISDIR ? -ENXIO : -errno;
-	int rc = fstat(fd, ret) < 0 ? -errno : S_ISREG(ret->st_mode) ? fd : -ENXIO;
+		return -errno;
+	int rc = check_regular(fd, ret);
 
-	if (rc < 0)
+	if (rc) {
 		close(fd);
-	else if (ret->st_nlink == 1 && time(NULL) - ret->st_mtime > RENEWAL_S)
+		return rc;
+	}
+	if (ret->st_nlink == 1 && time(NULL) - ret->st_mtime > RENEWAL_S)
 		(void)futimens(fd, NULL);
-	return rc;
+	return fd;
 }
 
 ssize_t hidden_file_read(const char *path, char *ret_text, size_t cap, struct stat *ret)
 {
 	int fd = hidden_file_open(path, O_RDONLY, ret);
 
-	return fd < 0 ? fd : small_file_consume(fd, ret_text, cap);
+	if (fd < 0)
+		return fd;
+	return small_file_consume(fd, ret_text, cap);
 }
 
 bool hidden_file_exists(const char *path)
@@ -56,13 +70,14 @@ static int create(const char *path, const char *text, struct writers writers)
 {
 	int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | (*text ? 0 : NO_LUSTRE_OBJECT), 0600);
 	struct stat st;
+	int rc = 0;
 
 	if (fd < 0)
 		return -errno;
 	if (fstat(fd, &st) == 0)
 		(void)writers_admit(writers, fd, &st);
-	int rc = *text && write(fd, text, strlen(text)) < 0 ? -errno : 0;
-
+	if (*text && write(fd, text, strlen(text)) < 0)
+		rc = -errno;
 	if (close(fd) < 0 && rc == 0)
 		rc = -errno;
 	if (rc)
@@ -87,7 +102,8 @@ int hidden_file_publish(const char *path, const char *text, struct writers write
 
 	if (rc)
 		return rc;
-	rc = link(draft, path) < 0 ? -errno : 0;
+	if (link(draft, path) < 0)
+		rc = -errno;
 	unlink(draft);
 	if (rc == -EPERM || rc == -ENOSYS || rc == -EOPNOTSUPP) /* The file system has no hard links. */
 		rc = create(path, text, writers);
@@ -119,7 +135,9 @@ bool hidden_file_is_out_of_reach(int rc)
 
 bool hidden_file_retry(int *rc, unsigned *tries)
 {
-	if (*rc != -EIO && *rc != -ESTALE && *rc != -ESHUTDOWN && *rc != -ENOTCONN && *rc != -EINTR)
+	bool may_pass = *rc == -EIO || *rc == -ESTALE || *rc == -ESHUTDOWN || *rc == -ENOTCONN || *rc == -EINTR;
+
+	if (!may_pass)
 		return false;
 	*rc = -EIO;
 	if (++*tries > RETRIES)
@@ -134,7 +152,8 @@ static size_t plain_in_quotes(const char *at, size_t len)
 	return *at == '\'' ? 0 : printable_length(at, len);
 }
 
-/* A command that was cut could change another file, so a path that is too long gives way to the file's name. */
+/* If the path does not fit, the advice names only the file. A command with a truncated path could change another
+ * file. */
 int hidden_file_advise(char why[HIDDEN_WHY_BYTES], const char *command, const char *path)
 {
 	char escaped[4 * HIDDEN_WHY_BYTES + 1];

@@ -25,7 +25,7 @@ static int write_at(int fd, const void *bytes, size_t len, size_t offset)
 	return pwrite(fd, bytes, len, (off_t)offset) < 0 ? -errno : 0;
 }
 
-/* An empty file gets the magic text, unless it may be a hard link to somebody's data. */
+/* This writes the magic text into an empty file, unless that has several names: it could be somebody's data file. */
 int holder_record_read(int fd, uint64_t file, struct holder_records *ret)
 {
 	struct contents found = { 0 };

@@ -50,39 +50,50 @@ static void describe_holder_file(const struct range_hold *h, char path[HIDDEN_PA
 	snprintf(text, HOLDER_TEXT_BYTES, "paxshm-holder 1 %016" PRIx64 "\n", h->range.service);
 }
 
-/* A reader only looks for a holder file, and so does a writer who cannot create one. */
+/* Explains that another service has the holder file at `path`, and how to remove a stale one. Returns -EBUSY. */
+static int held_by_file(struct range_obstacle *obstacle, uid_t user, const char *path)
+{
+	int rc = held_by(obstacle, user);
+	size_t len = strlen(obstacle->why);
+
+	obstacle->may_last = true;
+	snprintf(obstacle->why + len, sizeof(obstacle->why) - len, "; if that holder was killed, run");
+	(void)hidden_file_advise(obstacle->why, "rm", path);
+	return rc;
+}
+
+/* Creates the holder file, or takes over one that this service has left. A reader only checks that no other service has
+ * one, and so does a writer who cannot create files there. Returns 0, -EBUSY or another -errno. */
 static int take_holder_file(struct range_hold *h, struct range_obstacle *obstacle)
 {
 	char path[HIDDEN_PATH_BYTES], mine[HOLDER_TEXT_BYTES], found[HOLDER_TEXT_BYTES] = "";
 	struct stat st = { .st_uid = RANGE_LOCK_NO_USER };
 	struct writers only_this_user = { .kind = WRITERS_USER };
+	bool only_looks = h->range.is_shared || h->range.purpose == BYTE_RANGE_TEST;
+	bool has_existed = false;
 
 	describe_holder_file(h, path, mine);
-	bool only_looks = h->range.is_shared || h->range.purpose == BYTE_RANGE_TEST;
-	int created = only_looks ? -EACCES : hidden_file_publish(path, mine, only_this_user);
-
 	h->needs_holder_file = true;
-	h->has_holder_file = created == 0;
-	if (created != -EEXIST && !hidden_file_is_out_of_reach(created))
-		return created;
+	h->has_holder_file = false;
+	if (!only_looks) {
+		int created = hidden_file_publish(path, mine, only_this_user);
+
+		h->has_holder_file = created == 0;
+		has_existed = created == -EEXIST;
+		if (!has_existed && !hidden_file_is_out_of_reach(created))
+			return created;
+	}
 	path_refresh(path);
 	int rc = (int)hidden_file_read(path, found, sizeof(found), &st);
 
-	if (rc == -ENOENT)
-		return created == -EEXIST ? -EBUSY : 0;
+	if (rc == -ENOENT) /* If a holder has just removed its file, this writer must try again to create its own. */
+		return has_existed ? -EBUSY : 0;
 	if (rc < 0 && !hidden_file_is_out_of_reach(rc))
 		return rc;
-	if (!strcmp(found, mine)) {
-		h->has_holder_file = !only_looks;
-		return 0;
-	}
-	rc = held_by(obstacle, st.st_uid);
-	obstacle->may_last = true;
-	size_t len = strlen(obstacle->why);
-
-	snprintf(obstacle->why + len, sizeof(obstacle->why) - len, "; if that holder was killed, run");
-	(void)hidden_file_advise(obstacle->why, "rm", path);
-	return rc;
+	if (strcmp(found, mine) != 0)
+		return held_by_file(obstacle, st.st_uid, path);
+	h->has_holder_file = !only_looks;
+	return 0;
 }
 
 static void remove_holder_file(const struct range_hold *h)
@@ -99,7 +110,9 @@ static void remove_holder_file(const struct range_hold *h)
 static int read_records(const struct range_hold *h, int fd, struct holder_records *ret)
 {
 	*ret = (struct holder_records){ 0 };
-	return h->range.mount.kind == MOUNT_LUSTRE ? 0 : holder_record_read(fd, h->range.file, ret);
+	if (h->range.mount.kind == MOUNT_LUSTRE) /* The file stays empty there, so that it needs no data server. */
+		return 0;
+	return holder_record_read(fd, h->range.file, ret);
 }
 
 static bool is_of_other_service(const struct range_hold *h, const struct holder_record *record)
@@ -107,8 +120,11 @@ static bool is_of_other_service(const struct range_hold *h, const struct holder_
 	return record->file == h->range.file && record->service != h->range.service;
 }
 
-/* Makes the record this service's. Returns whether it had to write. Without a record, each stamp is a new one. A writer
- * whom this file does not serve may still be stopped further down, so its record must tell nobody of a loss. */
+/* Makes the record name this service, and returns whether that took a write. If no record can be stored, each acquire
+ * gets a new stamp.
+ *
+ * * A writer whom this file does not serve is not recorded as exclusive. It may still be refused at a lower directory,
+ * and the present holder must not conclude from the record that it has lost the lock. */
 static bool record_holder(struct range_hold *h, int fd, const struct holder_records *found, uint32_t flags)
 {
 	const struct holder_record *last = &found->record;
@@ -117,15 +133,17 @@ static bool record_holder(struct range_hold *h, int fd, const struct holder_reco
 				      .service = h->range.service,
 				      .user = geteuid(),
 				      .flags = flags | (is_exclusive ? RECORD_EXCLUSIVE : 0) };
+	bool is_of_this_service = last->file == mine.file && last->service == mine.service;
 
-	if (last->file == mine.file && last->service == mine.service && (last->flags & mine.flags) == mine.flags) {
+	if (is_of_this_service && (last->flags & mine.flags) == mine.flags) {
 		h->stamp = last->stamp;
 		h->is_recorded = true;
 		return false;
 	}
 	if (h->range.mount.kind != MOUNT_LUSTRE)
 		h->stamp = mine.stamp = hash_mix(clock_ns(CLOCK_REALTIME)) ^ mine.service;
-	return h->is_recorded = found->is_ours && holder_record_write(fd, &mine) == 0;
+	h->is_recorded = found->is_ours && holder_record_write(fd, &mine) == 0;
+	return h->is_recorded;
 }
 
 /* A holder with the kernel's locks writes the record, and then reads the demand for holder files. One without them
@@ -134,10 +152,15 @@ static int announce(struct range_hold *h, int fd, bool has_range, struct holder_
 {
 	if (found->needs_holder_files)
 		return 0;
-	bool has_written =
-		has_range ? record_holder(h, fd, found, 0) : found->is_ours && !holder_record_demand_holder_files(fd);
+	bool has_written;
 
-	return has_written ? read_records(h, fd, found) : 0;
+	if (has_range)
+		has_written = record_holder(h, fd, found, 0);
+	else
+		has_written = found->is_ours && holder_record_demand_holder_files(fd) == 0;
+	if (!has_written)
+		return 0;
+	return read_records(h, fd, found);
 }
 
 /* ---- taking a hold ---- */
@@ -149,62 +172,99 @@ static int meet_holder(const struct range_hold *h, int fd, struct turn *turn, st
 	if (turn)
 		turn_meet_holder(turn, &h->range, h->path);
 	(void)read_records(h, fd, &found);
-	return held_by(obstacle, is_of_other_service(h, &found.record) ? found.record.user : RANGE_LOCK_NO_USER);
+	if (is_of_other_service(h, &found.record))
+		return held_by(obstacle, found.record.user);
+	return held_by(obstacle, RANGE_LOCK_NO_USER);
 }
 
-/* A daemon is also silent during its grace period, so a holder who cannot do without it waits, as with flock. */
-static int lack_byte_ranges(const struct range_hold *h, int cause, bool is_of_job, struct range_obstacle *obstacle)
+/* A lock daemon is also silent during its grace period, so a holder who needs it waits, as with flock. */
+static int wait_for_daemon(struct range_obstacle *obstacle)
 {
-	if (cause == -ETIMEDOUT) {
-		obstacle->may_last = true;
-		return wait_because(obstacle, SILENT_DAEMON);
-	}
-	if (is_of_job)
-		return -ENOLCK;
-	snprintf(obstacle->why, sizeof(obstacle->why), OTHERS_HAVE_LOCKS);
-	return hidden_file_advise(obstacle->why, "rm", h->path);
+	obstacle->may_last = true;
+	return wait_because(obstacle, SILENT_DAEMON);
 }
 
-/* The demand for holder files is never cleared, so a restart of the server must not cause it. */
+/* Returns whether the request can wait until a restarted server's grace period is over. It then demands no holder files
+ * yet, because that demand is never cleared. */
 static bool outwaits_grace(const struct range_request *request)
 {
 	return request->turn && request->has_time && turn_waited_ns(request->turn) < GRACE_NS;
 }
 
-static int take(struct range_hold *h, int fd, const struct range_request *request, struct range_obstacle *obstacle)
+/* Reads the records again after it has taken the holder file, because other holders can come and go until then. */
+static int take_holder_file_and_record(struct range_hold *h, int fd, struct range_obstacle *obstacle)
 {
-	int locked = byte_range_lock(&h->range, fd);
-	bool has_range = locked == 0, is_of_job = request->service.kind == SERVICE_JOB;
 	struct holder_records found;
+	int rc = take_holder_file(h, obstacle);
 
-	if (locked == -EBUSY)
-		return meet_holder(h, fd, request->turn, obstacle);
-	if (has_range && h->range.has_waiters)
-		return wait_because(obstacle, YIELDED);
-	if (request->only_tests)
-		return take_holder_file(h, obstacle);
-	if (!has_range && locked != -ENOLCK && locked != -ETIMEDOUT)
-		return locked;
-	if (!has_range && is_of_job) /* Nobody would remove the holder file of a killed job. */
-		return lack_byte_ranges(h, locked, is_of_job, obstacle);
-	int rc = read_records(h, fd, &found);
-
-	if (rc == 0 && locked == -ETIMEDOUT && !found.needs_holder_files && outwaits_grace(request))
-		return lack_byte_ranges(h, locked, is_of_job, obstacle);
-	if (rc || (rc = announce(h, fd, has_range, &found)))
-		return rc;
-	if (has_range && !found.needs_holder_files)
-		return 0;
-	if (!has_range && is_of_other_service(h, &found.record) && !(found.record.flags & RECORD_HEEDS_HOLDER_FILES))
-		return lack_byte_ranges(h, locked, is_of_job, obstacle);
-	/* Until the holder file is taken, other holders can come and go. */
-	if ((rc = take_holder_file(h, obstacle)) == 0 && (rc = read_records(h, fd, &found)) == 0)
+	if (rc == 0)
+		rc = read_records(h, fd, &found);
+	if (rc == 0)
 		record_holder(h, fd, &found, RECORD_HEEDS_HOLDER_FILES);
 	return rc;
 }
 
-/* Whoever can write the directory could give this name to a private file of this user, by a hard link or a rename.
- * That file must stay private, so a mode changes only if the file has one name, and no contents of another kind. */
+/* Completes a hold that has its byte-range locks. It needs a holder file too if some other holder has had none. */
+static int take_with_range(struct range_hold *h, int fd, struct range_obstacle *obstacle)
+{
+	struct holder_records found;
+	int rc = read_records(h, fd, &found);
+
+	if (rc == 0)
+		rc = announce(h, fd, true, &found);
+	if (rc || !found.needs_holder_files)
+		return rc;
+	return take_holder_file_and_record(h, fd, obstacle);
+}
+
+/* Takes a holder file instead of byte-range locks, which this mount lacks, or whose daemon is silent. */
+static int take_without_range(struct range_hold *h, int fd, const struct range_request *request, bool is_daemon_silent,
+			      struct range_obstacle *obstacle)
+{
+	struct holder_records found;
+
+	if (request->service.kind == SERVICE_JOB) /* Nobody would remove the holder file of a killed job. */
+		return is_daemon_silent ? wait_for_daemon(obstacle) : -ENOLCK;
+	int rc = read_records(h, fd, &found);
+
+	if (rc)
+		return rc;
+	if (is_daemon_silent && !found.needs_holder_files && outwaits_grace(request))
+		return wait_for_daemon(obstacle);
+	rc = announce(h, fd, false, &found);
+	if (rc)
+		return rc;
+	bool other_has_only_ranges =
+		is_of_other_service(h, &found.record) && !(found.record.flags & RECORD_HEEDS_HOLDER_FILES);
+
+	if (!other_has_only_ranges)
+		return take_holder_file_and_record(h, fd, obstacle);
+	if (is_daemon_silent)
+		return wait_for_daemon(obstacle);
+	snprintf(obstacle->why, sizeof(obstacle->why), OTHERS_HAVE_LOCKS);
+	return hidden_file_advise(obstacle->why, "rm", h->path);
+}
+
+static int take(struct range_hold *h, int fd, const struct range_request *request, struct range_obstacle *obstacle)
+{
+	int rc = byte_range_lock(&h->range, fd);
+
+	if (rc == -EBUSY)
+		return meet_holder(h, fd, request->turn, obstacle);
+	if (rc == 0 && h->range.has_waiters)
+		return wait_because(obstacle, YIELDED);
+	if (request->only_tests)
+		return take_holder_file(h, obstacle);
+	if (rc == 0)
+		return take_with_range(h, fd, obstacle);
+	if (rc == -ENOLCK || rc == -ETIMEDOUT)
+		return take_without_range(h, fd, request, rc == -ETIMEDOUT, obstacle);
+	return rc;
+}
+
+/* Returns whether the file is this user's shared lock file, whose permissions may be widened. Whoever can write the
+ * directory could give that name to a private file of this user, by a hard link or a rename. So the file must have only
+ * one name, and be empty or begin with the magic text. */
 static bool is_own_lock_file(int fd, const struct stat *st)
 {
 	struct holder_records found;
@@ -226,7 +286,9 @@ static int open_with_most_rights(const char *path, const struct mount *m, struct
 	int fd = open_lock_file(path, m, O_RDWR, ret);
 
 	*ret_is_read_only = fd == -EROFS || fd == -EACCES || fd == -EPERM;
-	return *ret_is_read_only ? open_lock_file(path, m, O_RDONLY, ret) : fd;
+	if (*ret_is_read_only)
+		return open_lock_file(path, m, O_RDONLY, ret);
+	return fd;
 }
 
 /* A service that reaches the directory at two places has two second keys, so it counts as two. */
@@ -258,16 +320,20 @@ int lock_file_take(const struct lock_site *site, const struct range_request *req
 	tree_hidden_path(t, site->directory, SHARED_LOCK_FILE, path);
 	int fd = open_with_most_rights(path, &t->mount, &st, &is_read_only);
 
-	if (fd >= 0 && tree_is_intruder(t, site->directory, &st)) {
+	if (fd < 0)
+		return fd;
+	if (tree_is_intruder(t, site->directory, &st)) {
 		close(fd);
 		return -ENOENT;
 	}
-	if (fd >= 0 && !request->only_tests && admit_new_writers(fd, &st, site->writers) && is_read_only) {
+	bool was_widened = !request->only_tests && admit_new_writers(fd, &st, site->writers);
+
+	if (was_widened && is_read_only) {
 		close(fd);
 		fd = open_with_most_rights(path, &t->mount, &st, &is_read_only);
+		if (fd < 0)
+			return fd;
 	}
-	if (fd < 0)
-		return fd;
 	struct range_hold *h = malloc(sizeof(*h) + strlen(path) + 1);
 	int rc = -ENOMEM;
 
@@ -288,7 +354,9 @@ bool lock_file_serves(const struct range_hold *h)
 {
 	if (h->range.is_shared)
 		return true;
-	return h->needs_holder_file ? h->has_holder_file : !h->range.is_read_only;
+	if (h->needs_holder_file)
+		return h->has_holder_file;
+	return !h->range.is_read_only;
 }
 
 bool lock_file_was_taken_by_other(const struct range_hold *h)

@@ -14,7 +14,7 @@
 
 #define TEXT_BYTES (PATH_MAX + 256)
 #define LOOKS 4
-#define IDLE_US 2500000u /* a member that is left takes a free voter sooner */
+#define IDLE_US 2500000u /* if a pool has a member, that takes over a free voter within this time */
 
 #define WHEN_ENDED "; when those that run now have ended, run once"
 #define IF_WRITABLE "do not exclude this program yet" WHEN_ENDED
@@ -44,8 +44,9 @@ static struct view view_of(const struct tree *t, size_t directory)
 			      .source = t->mount.source };
 }
 
-/* Two holders of one service exclude each other if their paths or their places are equal. If both differ while the
- * source does not, the directory was renamed. A local disk has one source, but its number may change at a reboot. */
+/* Returns whether two holders of one service fail to exclude each other, because neither their paths nor their places
+ * are equal. If both differ while the source does not, the directory was only renamed. That is always assumed on a
+ * local disk, which has one source, although its number may change at a reboot. */
 static bool shares_no_key(const struct tree *t, struct view a, struct view b)
 {
 	if (t->mount.kind == MOUNT_LOCAL || !a.source || !b.source)
@@ -88,10 +89,13 @@ static uint64_t count_if_free(const char *directory)
 	glob_t found = { 0 };
 
 	snprintf(pattern, sizeof(pattern), "%s/data.*/owner/*", directory);
-	if (!strpbrk(directory, "*?[\\") && glob(pattern, 0, NULL, &found) == 0 && found.gl_pathc == 1) {
+	bool has_wildcards = strpbrk(directory, "*?[\\");
+
+	if (!has_wildcards && glob(pattern, 0, NULL, &found) == 0 && found.gl_pathc == 1) {
 		const char *name = strrchr(found.gl_pathv[0], '/') + 1;
 
-		count = strncmp(name, "0.", 2) ? 0 : strtoull(name + 2, NULL, 10);
+		if (!strncmp(name, "0.", 2))
+			count = strtoull(name + 2, NULL, 10);
 	}
 	globfree(&found);
 	return count;
@@ -108,6 +112,14 @@ static bool is_idle_or_gone(const struct lock_service *pool)
 	return count && usleep(IDLE_US) == 0 && count_if_free(pool->directory) == count;
 }
 
+/* Turns the result of creating a hidden file into -EAGAIN if the file exists now, so that the caller looks again. */
+static int look_again_if_present(int rc)
+{
+	if (rc == 0 || rc == -EEXIST)
+		return -EAGAIN;
+	return rc;
+}
+
 /* Returns -EAGAIN if the file exists now, or another -errno. */
 static int create_lock_file(const struct tree *t, size_t directory)
 {
@@ -115,28 +127,40 @@ static int create_lock_file(const struct tree *t, size_t directory)
 	char path[HIDDEN_PATH_BYTES];
 	int rc = hidden_file_publish(tree_hidden_path(t, directory, SHARED_LOCK_FILE, path), "", writers);
 
-	return rc == 0 || rc == -EEXIST ? -EAGAIN : rc;
+	return look_again_if_present(rc);
 }
 
-/* Makes the later holders of a service take byte-range locks. Returns 0 if it has no holders now, or -EHOSTDOWN. */
+static void name_other_service(const struct lock_service *other, const char *consequence, char *why)
+{
+	const char *kind = *other->directory ? "the pool " : "the site's agents";
+
+	print_into(why, HIDDEN_WHY_BYTES, "files here are locked through %s%.200s, whose jobs %s", kind,
+		   other->directory, consequence);
+}
+
+/* Creates a shared lock file, so that the later holders of the other service take byte-range locks. Returns 0 if that
+ * service has no holders now, and otherwise -EHOSTDOWN. `is_own` means that it is this service, seen at another path
+ * and place. */
 static int meet_other(const struct tree *t, size_t directory, const struct pool_file *other, bool is_own, char *why)
 {
-	const char *pool = other->service.directory;
 	char path[HIDDEN_PATH_BYTES];
 	int rc = create_lock_file(t, directory);
-	bool is_read_only = hidden_file_is_out_of_reach(rc); /* An idle pool could begin to write at any time. */
 
+	/* Without that file, even an idle pool could begin to write at any time, and would not notice this holder. */
+	if (hidden_file_is_out_of_reach(rc)) {
+		name_other_service(&other->service, IF_READ_ONLY, why);
+		return -EHOSTDOWN;
+	}
 	tree_hidden_path(t, directory, POOL_FILE, path);
 	if (rc == -EAGAIN && !is_own && is_idle_or_gone(&other->service)) {
 		unlink(path);
 		return 0;
 	}
-	if (is_own && !is_read_only)
+	if (is_own)
 		print_into(why, HIDDEN_WHY_BYTES, OTHER_VIEW);
 	else
-		print_into(why, HIDDEN_WHY_BYTES, "files here are locked through %s%.200s, whose jobs %s",
-			   *pool ? "the pool " : "the site's agents", pool, is_read_only ? IF_READ_ONLY : IF_WRITABLE);
-	return is_read_only ? -EHOSTDOWN : hidden_file_advise(why, "rm", path);
+		name_other_service(&other->service, IF_WRITABLE, why);
+	return hidden_file_advise(why, "rm", path);
 }
 
 /* Returns 0 if the directory has no pool file of holders who may be unaware of this one, or as pool_file_decide(). */
@@ -164,7 +188,7 @@ static int pass_other(const struct tree *t, size_t directory, const struct lock_
 	return 0;
 }
 
-/* A container's pool file lies below the top. */
+/* Checks every directory and not only the top, because the pool file of a container lies further down. */
 static int pass_others(const struct tree *t, const struct lock_service *me, char *why)
 {
 	int rc = 0;
@@ -193,8 +217,8 @@ size_t pool_file_find_owners(const struct tree *t)
 	return 0;
 }
 
-/* Even a file that this user cannot open shows that others take byte-range locks. In a public directory, any stranger
- * could have left such a file. An error counts as a file. */
+/* Returns whether the directory has a shared lock file, and true after an error. Even a file that this user cannot open
+ * shows that others take byte-range locks, except in a public directory, where any stranger could have left it. */
 static bool has_lock_file_in(const struct tree *t, size_t directory)
 {
 	char path[HIDDEN_PATH_BYTES];
@@ -218,7 +242,7 @@ static bool has_lock_file(const struct tree *t)
 	return false;
 }
 
-/* Anybody could create a file there, as with `flock /tmp/job.lock`. */
+/* Returns whether any user could create the absent file, as with `flock /tmp/job.lock`. */
 static bool is_in_public_directory(const char *path)
 {
 	char directory[HIDDEN_PATH_BYTES];
@@ -262,7 +286,8 @@ static void describe_service(const struct tree *t, const struct lock_service *me
 		 me->id, me->place, (uint64_t)t->of_top.st_ino, view.place, view.path, view.source, me->directory);
 }
 
-/* Other services would take a file with another inode for a copy. After a rename, the view describes nobody. */
+/* Returns whether the service must write its pool file again. Other services would take a file that names another inode
+ * for a copy. After a rename of the directory, the recorded view is no longer that of any holder. */
 static bool is_outdated(const struct tree *t, const struct pool_file *own)
 {
 	struct view view = view_of(t, t->top);
@@ -284,14 +309,17 @@ static int name_service(const struct tree *t, const struct lock_service *me)
 
 	if (is_own && !is_outdated(t, &found))
 		return 0;
-	if (!is_own && rc != -ENOENT)
-		return rc == 0 || hidden_file_is_out_of_reach(rc) ? -EEXIST : rc;
+	if (!is_own && rc != -ENOENT) {
+		bool has_other_file = rc == 0 || hidden_file_is_out_of_reach(rc);
+
+		return has_other_file ? -EEXIST : rc;
+	}
 	describe_service(t, me, found.text);
 	if (is_own)
 		rc = hidden_file_replace(path, found.text, only_this_user);
 	else
 		rc = hidden_file_publish(path, found.text, only_this_user);
-	return rc == 0 || rc == -EEXIST ? -EAGAIN : rc;
+	return look_again_if_present(rc);
 }
 
 static bool may_meet_others(const struct tree *t, const struct lock_service *me)
@@ -317,7 +345,8 @@ static int look(const char *path, const struct lock_service *me, char *why)
 		return -ENOLCK;
 	bool meets_others = may_meet_others(&t, me);
 
-	if ((rc = pass_others(&t, me, why)))
+	rc = pass_others(&t, me, why);
+	if (rc)
 		return rc;
 	if (meets_others)
 		return RANGE_NEEDED;
@@ -329,10 +358,13 @@ static int look(const char *path, const struct lock_service *me, char *why)
 	if (rc == -EEXIST)
 		rc = create_lock_file(&t, t.top);
 	/* Where this service can create no file, no other one of the user can. */
-	return hidden_file_has_no_room(rc) || hidden_file_is_out_of_reach(rc) ? RANGE_UNMARKED : rc;
+	if (hidden_file_has_no_room(rc) || hidden_file_is_out_of_reach(rc))
+		return RANGE_UNMARKED;
+	return rc;
 }
 
-/* If the looks do not end, a strange file has the shared lock file's name, which range_lock_acquire() explains. */
+/* Looks until nothing changes any more. If that never happens, something that is no usable shared lock file has its
+ * name. The answer is then RANGE_NEEDED, so that range_lock_acquire() explains the problem. */
 static int decide(const char *path, const struct lock_service *me, char *why)
 {
 	char refreshed[PATH_MAX];

@@ -46,9 +46,12 @@ static int begin_descent(struct descent *d)
 	const struct tree *t = &d->tree;
 	int rc = tree_find(path, &d->tree);
 
-	if (rc || (rc = tree_examine_file(path, &d->of_file)) < 0)
+	if (rc)
 		return rc;
-	bool exists = rc;
+	int exists = tree_examine_file(path, &d->of_file);
+
+	if (exists < 0)
+		return exists;
 	bool is_directory = S_ISDIR(d->of_file.st_mode) && path[1];
 
 	d->writers = t->writers;
@@ -58,7 +61,7 @@ static int begin_descent(struct descent *d)
 	return 0;
 }
 
-/* The file itself is the last directory, and nothing follows its name. */
+/* As tree_next(), but it also steps past a locked directory, with whose name the path ends. */
 static size_t next_directory(const struct descent *d, size_t directory)
 {
 	return directory == d->tree.end ? d->end : tree_next(&d->tree, directory);
@@ -78,7 +81,7 @@ static void keep(struct range_lock *lock, struct range_hold *h)
 	lock->stamp += h->stamp;
 }
 
-/* The hard links of a file have only its inode in common. */
+/* Takes a second hold, by the inode, for a file with several hard links. Its paths have nothing else in common. */
 static int take_inode(struct descent *d, struct lock_site site)
 {
 	struct range_hold *h;
@@ -110,7 +113,9 @@ static int take_existing(struct descent *d, size_t directory)
 			d->closed = directory;
 		else if (!d->served)
 			d->served = directory;
-		return rc ? rc : take_inode(d, site);
+		if (rc)
+			return rc;
+		return take_inode(d, site);
 	}
 	if (!hidden_file_is_out_of_reach(rc))
 		return rc;
@@ -120,6 +125,17 @@ static int take_existing(struct descent *d, size_t directory)
 }
 
 /* ---- a new shared lock file ---- */
+
+/* Returns -EAGAIN if this holder can use the file that has the shared lock file's name, and otherwise 0. */
+static int use_existing(struct descent *d, size_t directory, const char *path, const struct stat *st)
+{
+	if (tree_is_intruder(&d->tree, directory, st))
+		return 0;
+	if (hidden_file_can_open(path, d->request->is_shared ? O_RDONLY : O_RDWR))
+		return -EAGAIN;
+	d->closed = directory;
+	return 0;
+}
 
 /* Returns -EAGAIN if the directory now has a file that this holder can use, 0 if it cannot have one, or -errno. */
 static int create_in(struct descent *d, size_t directory)
@@ -131,38 +147,53 @@ static int create_in(struct descent *d, size_t directory)
 	if (access(tree_directory(&d->tree, directory, path), W_OK) < 0)
 		return hidden_file_is_out_of_reach(-errno) ? 0 : -errno;
 	tree_hidden_path(&d->tree, directory, SHARED_LOCK_FILE, path);
-	int rc = lstat(path, &st) == 0 ? -EEXIST : hidden_file_publish(path, "", writers);
+	if (lstat(path, &st) == 0)
+		return use_existing(d, directory, path, &st);
+	int rc = hidden_file_publish(path, "", writers);
 
-	if (rc == -EEXIST && tree_is_intruder(&d->tree, directory, &st))
-		return 0;
-	if (rc == 0 || (rc == -EEXIST && hidden_file_can_open(path, d->request->is_shared ? O_RDONLY : O_RDWR)))
+	if (rc == 0)
 		return -EAGAIN;
 	if (rc == -EEXIST)
-		d->closed = directory;
-	else if (hidden_file_has_no_room(rc))
+		return use_existing(d, directory, path, &st);
+	if (hidden_file_has_no_room(rc)) {
 		d->had_no_room = true;
-	else if (!hidden_file_is_out_of_reach(rc))
-		return rc;
-	return 0;
+		return 0;
+	}
+	return hidden_file_is_out_of_reach(rc) ? 0 : rc;
 }
 
-/* A locked directory gets a file inside only as a last resort, and only if others can write there. */
+/* Returns whether the locked file is itself a directory, in which other users can write. */
+static bool locks_shared_directory(const struct descent *d)
+{
+	const struct tree *t = &d->tree;
+	bool is_directory = d->end != t->end;
+
+	if (!is_directory || tree_is_private(t))
+		return false;
+	return writers_include_others(writers_of(t->path, &d->of_file, t->mount.kind, t->user));
+}
+
+/* Creates a shared lock file in the highest directory that allows it, above any that serves this holder already. A
+ * locked directory gets one inside only as a last resort. Returns as create_in(). */
 static int create_highest(struct descent *d)
 {
 	const struct tree *t = &d->tree;
 	size_t end = d->served ? MIN(d->served, t->end) : t->end;
-	int rc = 0;
 
-	for (size_t at = t->top; t->top && at < end && rc == 0; at = tree_next(t, at))
-		rc = create_in(d, at);
-	if (rc || d->served || d->end == t->end || tree_is_private(t))
-		return rc;
-	return writers_include_others(writers_of(t->path, &d->of_file, t->mount.kind, t->user)) ? create_in(d, t->end)
-												: 0;
+	for (size_t at = t->top; t->top && at < end; at = tree_next(t, at)) {
+		int rc = create_in(d, at);
+
+		if (rc)
+			return rc;
+	}
+	if (!d->served && locks_shared_directory(d))
+		return create_in(d, t->end);
+	return 0;
 }
 
-/* A file in a checkout may be deleted with it, so colleagues prefer one at the top. A lone user does not, because that
- * would slow down all of that user's other locks. */
+/* Returns whether this holder should create a shared lock file. A file in a checkout may be deleted with it, so on a
+ * shared path the holder wants one at the top, even if a lower one serves it. A lone user does not, because that would
+ * slow down all of that user's other locks. */
 static bool wants_new_file(const struct descent *d)
 {
 	if (!d->served)
@@ -189,11 +220,13 @@ static size_t find_unaware_owner(const struct descent *d)
 	bool can_write = last->st_mode & S_IWUSR || d->of_file.st_mode & S_IWUSR;
 	bool is_for_group = last->st_uid == 0 && last->st_mode & (S_IWGRP | S_IWOTH);
 
-	return can_write && !is_for_group ? pool_file_find_owners(&d->tree) : 0;
+	if (!can_write || is_for_group)
+		return 0;
+	return pool_file_find_owners(&d->tree);
 }
 
-/* Checks a path without any shared lock file, before this holder creates one. Holders who are inside now would not
- * notice that file. */
+/* Refuses to create the first shared lock file of a path if others may hold the file without byte-range locks, or with
+ * locks in a directory that this process cannot see. Their present holders would not notice the new file. */
 static int check_unseen_holders(const struct descent *d)
 {
 	const struct tree *t = &d->tree;
@@ -230,8 +263,8 @@ static int refuse_closed_file(const struct descent *d, bool must_write)
 		return -EAGAIN;
 	if (!S_ISREG(st.st_mode))
 		return refuse(d, "the shared lock file is not a regular file; " WHEN_IDLE ", run", "rm -d", d->closed);
-	if (must_write &&
-	    hidden_file_can_open(path, O_RDWR)) /* It needs a holder file, which it cannot create there. */
+	/* A file that this writer can open fails to serve it only if the writer cannot create a holder file there. */
+	if (must_write && hidden_file_can_open(path, O_RDWR))
 		return refuse(d,
 			      "this user cannot create a holder file beside the shared lock file; " WHEN_IDLE
 			      ", ask the owner of that directory to run",
@@ -241,19 +274,29 @@ static int refuse_closed_file(const struct descent *d, bool must_write)
 	return refuse(d, problem, must_write ? "chmod a+rw" : "chmod a+r", d->closed);
 }
 
-/* Decides about a holder whom no shared lock file serves. One who cannot change the file needs only read locks. What
- * a stranger has left in a public directory counts only if others can write the file. */
+static bool can_change_file(const struct descent *d)
+{
+	bool exists = d->of_file.st_mode;
+
+	if (exists)
+		return access(d->request->path, W_OK) == 0;
+	return d->tree.top != 0;
+}
+
+/* Decides whether a holder may go on although no shared lock file serves it. */
 static int check_unserved(const struct descent *d)
 {
-	bool can_change = d->of_file.st_mode ? access(d->request->path, W_OK) == 0 : d->tree.top != 0;
-	bool must_write = can_change && !d->request->is_shared;
+	bool must_write = can_change_file(d) && !d->request->is_shared;
+	bool writes_shared_path = must_write && is_shared_path(d);
 
+	/* Read locks suffice for a holder who does not change the file. */
 	if (!must_write && d->lock->holds)
 		return 0;
-	if (d->closed && (!tree_is_public_top(&d->tree, d->closed) || (must_write && is_shared_path(d))))
+	/* Any stranger can leave a file in a public directory, so that one counts only if others can write the path. */
+	if (d->closed && (writes_shared_path || !tree_is_public_top(&d->tree, d->closed)))
 		return refuse_closed_file(d, must_write);
-	/* A directory may be locked in order to make room. */
-	if (d->had_no_room && must_write && is_shared_path(d) && S_ISREG(d->of_file.st_mode))
+	/* A full disk does not prevent the lock of a directory, because the holder may want to delete files there. */
+	if (d->had_no_room && writes_shared_path && S_ISREG(d->of_file.st_mode))
 		return -ENOSPC;
 	return 0;
 }
@@ -292,9 +335,13 @@ static int descend(struct descent *d)
 		rc = take_existing(d, at);
 	if (rc || d->request->only_tests || !wants_new_file(d))
 		return rc;
-	if (!d->lock->holds && !d->closed && (rc = check_unseen_holders(d)))
-		return rc;
-	if ((rc = create_highest(d)) || d->served)
+	bool has_found_no_file = !d->lock->holds && !d->closed;
+
+	if (has_found_no_file)
+		rc = check_unseen_holders(d);
+	if (rc == 0)
+		rc = create_highest(d);
+	if (rc || d->served)
 		return rc;
 	return check_unserved(d);
 }
@@ -391,7 +438,8 @@ static bool excludes_readers(const struct range_lock *lock)
 	return false;
 }
 
-/* A writer that becomes a reader finds its own old lock in the way, and can let other readers in only after that. */
+/* A writer that becomes a reader finds its own old lock in the way, and must first lock as a writer again. The second
+ * replacement then takes the read lock, which lets other readers in. */
 int range_lock_renew(const struct range_request *request, struct range_lock *lock, bool is_valid,
 		     struct range_obstacle *obstacle)
 {
@@ -410,7 +458,8 @@ static bool is_served(const struct range_lock *lock)
 	return false;
 }
 
-/* Another writer can take a file that does not serve this holder, and then has to wait at one that does. */
+/* If some shared lock file serves this holder, only such files count. Another writer can take one of the others without
+ * harm, because it must then wait at a file that serves. */
 bool range_lock_is_held(const struct range_lock *lock)
 {
 	bool all_count = !is_served(lock);

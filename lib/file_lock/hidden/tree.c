@@ -30,14 +30,17 @@ bool tree_is_private(const struct tree *t)
 	return t->seal && t->seal_owner == t->user;
 }
 
-/* A user with a directory on the path is exempt if that user is alone, or can create a shared lock file there. */
+/* A user who owns a directory on the path is exempt, unless that user shares the path with others and can create no
+ * shared lock file on it. */
 bool tree_may_hide_lock_file(const struct tree *t)
 {
 	bool is_bound = t->mount.is_part && t->first == t->mount.point_len && t->first < t->end;
 
 	if (!is_bound || t->of_first.st_uid == 0 || tree_is_public(&t->of_first))
 		return false;
-	return !t->has_own_directory || (!t->top && t->has_shared_directory && !tree_is_private(t));
+	if (!t->has_own_directory)
+		return true;
+	return !t->top && t->has_shared_directory && !tree_is_private(t);
 }
 
 char *tree_directory(const struct tree *t, size_t directory, char ret[HIDDEN_PATH_BYTES])
@@ -70,7 +73,7 @@ struct writers tree_writers_of_lock_file(const struct tree *t, size_t directory,
 	return writers;
 }
 
-/* It asks for no size or time, so Lustre needs no data server, and NFS writes nothing back. */
+/* This asks for no size or time, so Lustre needs no data server, and NFS writes nothing back. */
 int tree_examine_file(const char *path, struct stat *ret)
 {
 	unsigned wanted = STATX_TYPE | STATX_MODE | STATX_UID | STATX_GID | STATX_INO | STATX_NLINK;
@@ -102,7 +105,7 @@ static bool counts(const struct tree *t, const struct stat *st)
 	return !tree_is_public(st) || t->mount.kind == MOUNT_LOCAL || has_file_as_entry;
 }
 
-/* A directory that does not count takes all above it along. */
+/* Forgets the directory at hand, which does not count, and all directories above it. */
 static void begin_below(struct tree *t)
 {
 	*t = (struct tree){ .path = t->path,
@@ -120,7 +123,8 @@ static bool seals(const struct tree *t, const char *directory, const struct stat
 	return !(acl_named_rights(directory, st->st_mode, t->mount.kind) & S_IXOTH);
 }
 
-/* Root can write everywhere, and would otherwise make one file for all users of the file system. */
+/* The first writable directory becomes the top. Root can write everywhere, and would so make one file for all users of
+ * the file system. So root moves its top down to the first directory that others can write. */
 static bool would_be_better_top(const struct tree *t, struct writers writers)
 {
 	if (!t->top)
@@ -168,7 +172,8 @@ int tree_find(const char *path, struct tree *ret)
 
 	for (t.end = t.first; path[t.end] && rc == 0; t.end = tree_next(&t, t.end)) {
 		if (stat(tree_directory(&t, t.end, directory), &st) < 0) {
-			rc = hidden_file_is_out_of_reach(-errno) ? 0 : -errno;
+			if (!hidden_file_is_out_of_reach(-errno))
+				rc = -errno;
 			break;
 		}
 		if (counts(&t, &st))

@@ -33,7 +33,7 @@ static void remove_mark(struct turn *turn)
 		byte_range_unlock(&turn->mark);
 }
 
-/* The new mark comes first, so that no newcomer slips in between the two. */
+/* The new mark is set before the old one is removed, so that no newcomer finds the file without a mark. */
 static void renew_mark(struct turn *turn, const struct byte_range *range, const char *path)
 {
 	int fd = hidden_file_open(path, range->is_read_only ? O_RDONLY : O_RDWR, &(struct stat){ 0 });

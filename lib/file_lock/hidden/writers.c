@@ -52,7 +52,7 @@ static bool give_to_group(gid_t group, int fd, const struct stat *st)
 	return fchown(fd, (uid_t)-1, group) == 0;
 }
 
-/* An inherited ACL could give a group or a guest fewer rights than all others have. */
+/* The ACL is removed, because an inherited one could give a group or a guest fewer rights than all others have. */
 bool writers_admit(struct writers w, int fd, const struct stat *st)
 {
 	if (w.kind == WRITERS_GROUP && !give_to_group(w.group, fd, st))
