@@ -14,7 +14,7 @@
 #define LOOK_NS (990 * NS_PER_MS) /* just under a second, so that a check once a second always counts */
 #define VOTER_LOOKS 5u
 #define HOLDER_LOOKS 10u
-#define UNPROBED_LOOKS 20u     /* so long a line about a silent holder waits for the result of the voter's probe */
+#define UNPROBED_LOOKS 20u     /* the line about a silent holder waits this long for the voter's probe */
 #define FULL_TABLE (NEVER - 1) /* a cause that is neither a time nor an incarnation */
 
 static long_wait_hook *name_holder;
@@ -125,7 +125,10 @@ static bool tell_of_silent_holder(struct wait_notice *n, const struct holders *h
 		return true;
 	silence = silent_host_explain(n->session, worst->host, what_is_held(n, h), text);
 	n->is_final = silence_lasts(silence);
-	if (silence == SILENCE_NONE || !may_tell(n, 2 * worst->incarnation + n->is_final))
+	/* Each incarnation can cause two lines: that it is silent, and that it keeps the lock for good. */
+	uint64_t cause = 2 * worst->incarnation + n->is_final;
+
+	if (silence == SILENCE_NONE || !may_tell(n, cause))
 		return true;
 	if (h->n > 1)
 		print_error("paxshm: %s (silent holders: %u of %u)\n", text, silent, h->n);
@@ -167,7 +170,7 @@ static void tell_of_holders(struct wait_notice *n, struct holders *h)
 	h->n = MIN(MAX(h->value.holders, 1u), HOSTS_MAX);
 	if (is_in_pool(n) && tell_of_silent_holder(n, h))
 		return;
-	if (n->is_name) /* A standby waits by design. */
+	if (n->is_name) /* A long wait for a name is normal: a standby does nothing else. */
 		return;
 	if (name_holder && !n->has_named_holder && !n->is_told && may_print()) {
 		n->has_named_holder = true;
@@ -185,7 +188,10 @@ void wait_notice_look(struct wait_notice *n)
 		return;
 	n->next_look_ns = sys_now_ns() + LOOK_NS;
 	n->looks++;
-	n->looks_without_voter = !is_in_pool(n) || has_voter(s->tables) ? 0 : n->looks_without_voter + 1;
+	if (is_in_pool(n) && !has_voter(s->tables))
+		n->looks_without_voter++;
+	else
+		n->looks_without_voter = 0;
 	if (s->explains_waits && !n->is_told)
 		tell_of_pool(n);
 	bool has_subject = n->key_len && (!n->is_name || s->explains_waits);
