@@ -47,7 +47,9 @@ static thread_local uint64_t calls;
 
 static PyObject *leave(const struct block_kind *kind, PyObject *owner, uint64_t mark, bool raised)
 {
-	return raised && kind->leave_raised ? kind->leave_raised(owner, mark) : kind->leave(owner, mark);
+	if (raised && kind->leave_raised)
+		return kind->leave_raised(owner, mark);
+	return kind->leave(owner, mark);
 }
 
 /* It does not release while the interpreter shuts down; claim_end_all() says why. */
@@ -198,23 +200,26 @@ static PyObject *exit_call(PyObject *self, PyObject *arguments, PyObject *Py_UNU
 	const struct exit *exit = (struct exit *)self;
 	PyObject *owner = PyTuple_Size(arguments) ? PyTuple_GetItem(arguments, 0) : Py_None;
 
-	return applies_to(exit, owner) ? leave(exit->kind, owner, 0, is_given(arguments, 1)) : NULL;
+	if (!applies_to(exit, owner))
+		return NULL;
+	return leave(exit->kind, owner, 0, is_given(arguments, 1));
 }
 
 /* The descriptor lives as long as its class, which is never freed. */
 int block_add_exit(PyObject *type, const struct block_kind *kind)
 {
 	struct exit *exit = (struct exit *)PyType_GenericAlloc((PyTypeObject *)exit_type, 0);
+	int rc = -1;
 
 	if (!exit)
 		return -1;
 	exit->type = (PyTypeObject *)type;
 	exit->kind = kind;
 	exit->enter_name = PyUnicode_InternFromString(kind->is_async ? "__aenter__" : "__enter__");
-	exit->enter = exit->enter_name ? PyObject_GetAttr(type, exit->enter_name) : NULL;
-	int rc =
-		exit->enter ? PyObject_SetAttrString(type, kind->is_async ? "__aexit__" : "__exit__", &exit->base) : -1;
-
+	if (exit->enter_name)
+		exit->enter = PyObject_GetAttr(type, exit->enter_name);
+	if (exit->enter)
+		rc = PyObject_SetAttrString(type, kind->is_async ? "__aexit__" : "__exit__", &exit->base);
 	Py_DECREF((PyObject *)exit);
 	return rc;
 }
@@ -333,7 +338,8 @@ static bool acquired_holds(PyObject *self, uint64_t mark)
 	return ((struct acquired *)self)->kind->holds(((struct acquired *)self)->owner, mark);
 }
 
-/* The class that replaces filelock's own keeps that package's behaviour, because its callers have not chosen paxshm. */
+/* Returns whether the lock comes from a bare acquire (bare_acquire.h), and must be kept. The class that replaces
+ * filelock's own releases it as that package does, because its callers have not chosen paxshm. */
 static bool is_bare(const struct acquired *acquired)
 {
 	PyObject *owner = acquired->owner;
@@ -395,10 +401,19 @@ int block_add_types(PyObject *module)
 	};
 	unsigned fast = type_python_minor() >= VECTORCALL_MINOR ? VECTORCALL : 0;
 
-	if (bare_acquire_init() < 0 || !(instruction_name = PyUnicode_InternFromString("f_lasti")) ||
-	    !(exit_type = type_add(module, "paxshm._paxshm.Exit", sizeof(struct exit), 0, exit_slots)) ||
-	    !(block_type = type_add(module, "paxshm._paxshm.Block", sizeof(struct block), fast, block_slots)) ||
-	    !(acquired_type = type_add(module, "paxshm._paxshm.Acquired", sizeof(struct acquired), 0, acquired_slots)))
+	if (bare_acquire_init() < 0)
+		return -1;
+	instruction_name = PyUnicode_InternFromString("f_lasti");
+	if (!instruction_name)
+		return -1;
+	exit_type = type_add(module, "paxshm._paxshm.Exit", sizeof(struct exit), 0, exit_slots);
+	if (!exit_type)
+		return -1;
+	block_type = type_add(module, "paxshm._paxshm.Block", sizeof(struct block), fast, block_slots);
+	if (!block_type)
+		return -1;
+	acquired_type = type_add(module, "paxshm._paxshm.Acquired", sizeof(struct acquired), 0, acquired_slots);
+	if (!acquired_type)
 		return -1;
 	return block_add_exit(acquired_type, &acquired_kind);
 }

@@ -166,6 +166,13 @@ PyObject *convert_none(void)
 	return Py_None;
 }
 
+PyObject *convert_none_unless_raised(void)
+{
+	if (PyErr_Occurred())
+		return NULL;
+	return convert_none();
+}
+
 PyObject *convert_text(const char *text)
 {
 	return PyUnicode_DecodeUTF8(text, (Py_ssize_t)strlen(text), "backslashreplace");

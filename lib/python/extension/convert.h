@@ -48,6 +48,7 @@ bool convert_has_thread(PyObject *threads, pthread_t thread);
 
 /* These return a new reference, or NULL with an exception. */
 PyObject *convert_none(void);
+PyObject *convert_none_unless_raised(void);
 PyObject *convert_text(const char *text);
 PyObject *convert_shown_key(const char *bytes, size_t len); /* for %R: as errors show it */
 PyObject *convert_process(const struct paxshm_who *who);

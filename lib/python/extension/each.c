@@ -182,13 +182,18 @@ static bool parse(struct worker *w)
 	int clean, resume, leave;
 
 	if (!PyArg_ParseTuple(w->arguments, "O!OOOpppI", &PyList_Type, &items, &outputs, &inputs, &stamp, &clean,
-			      &resume, &leave, &o->max_failures) ||
-	    !(w->inputs = once_convert_inputs(inputs)))
+			      &resume, &leave, &o->max_failures))
+		return false;
+	w->inputs = once_convert_inputs(inputs);
+	if (!w->inputs)
 		return false;
 	o->size = sizeof(*o);
-	o->flags |= clean ? PAXSHM_ONCE_CLEAN : 0;
-	o->flags |= resume ? PAXSHM_ONCE_RESUME : 0;
-	o->flags |= leave ? PAXSHM_EACH_LEAVE : 0;
+	if (clean)
+		o->flags |= PAXSHM_ONCE_CLEAN;
+	if (resume)
+		o->flags |= PAXSHM_ONCE_RESUME;
+	if (leave)
+		o->flags |= PAXSHM_EACH_LEAVE;
 	o->items = once_point_to(items);
 	o->n_items = (size_t)PyList_Size(items);
 	o->inputs = once_point_to(w->inputs);
@@ -217,7 +222,10 @@ static bool open_worker(struct worker *w)
 	uint64_t deadline_ns;
 	int rc;
 
-	if (!session_deadline(-1, 0, &deadline_ns) || !(w->session = session_ref(deadline_ns)))
+	if (!session_deadline(-1, 0, &deadline_ns))
+		return false;
+	w->session = session_ref(deadline_ns);
+	if (!w->session)
 		return false;
 	WITHOUT_GIL(rc, paxshm_each_open(w->session->s, &w->options, &w->each));
 	if (rc == 0)

@@ -26,12 +26,20 @@ void file_holder_remove(struct file_holder *holder)
 	holder->owner = NULL;
 }
 
+static bool is_bound_to_this_thread(const struct file_holder *holder)
+{
+	return !holder->any_thread_releases && pthread_equal(holder->thread, pthread_self());
+}
+
+static bool has_key(const struct file_holder *holder, const struct key *key)
+{
+	return holder->key.len == key->len && memcmp(holder->key.bytes, key->bytes, key->len) == 0;
+}
+
 bool file_holder_exists(const struct key *key)
 {
 	for (const struct file_holder *holder = LIST_FIRST(&holders); holder; holder = LIST_NEXT(holder, link))
-		if (!holder->any_thread_releases && pthread_equal(holder->thread, pthread_self()) &&
-		    holder->key.len == key->len && memcmp(holder->key.bytes, key->bytes, key->len) == 0 &&
-		    holder->pid == own_pid())
+		if (is_bound_to_this_thread(holder) && has_key(holder, key) && holder->pid == own_pid())
 			return true;
 	return false;
 }
@@ -50,12 +58,24 @@ static struct file_holder *abandon(const struct file_holder *holder)
 
 void file_holder_abandon_all(PyObject *running)
 {
-	for (const struct file_holder *holder = LIST_FIRST(&holders); holder;)
-		holder = convert_has_thread(running, holder->thread) ? LIST_NEXT(holder, link) : abandon(holder);
+	const struct file_holder *holder = LIST_FIRST(&holders);
+
+	while (holder) {
+		if (convert_has_thread(running, holder->thread))
+			holder = LIST_NEXT(holder, link);
+		else
+			holder = abandon(holder);
+	}
 }
 
 void file_holder_abandon_inherited(void)
 {
-	for (const struct file_holder *holder = LIST_FIRST(&holders); holder;)
-		holder = holder->pid == own_pid() ? LIST_NEXT(holder, link) : abandon(holder);
+	const struct file_holder *holder = LIST_FIRST(&holders);
+
+	while (holder) {
+		if (holder->pid == own_pid())
+			holder = LIST_NEXT(holder, link);
+		else
+			holder = abandon(holder);
+	}
 }

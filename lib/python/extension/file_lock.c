@@ -68,8 +68,13 @@ static void remove_marker(const struct locks *locks)
 {
 	struct stat ours, present;
 
-	if (locks->created && flock(locks->fd, LOCK_UN) < 0 && errno == ENOSYS && fstat(locks->fd, &ours) == 0 &&
-	    lstat(locks->created, &present) == 0 && ours.st_ino == present.st_ino)
+	if (!locks->created)
+		return;
+	bool lacks_flock = flock(locks->fd, LOCK_UN) < 0 && errno == ENOSYS;
+
+	if (!lacks_flock)
+		return;
+	if (fstat(locks->fd, &ours) == 0 && lstat(locks->created, &present) == 0 && ours.st_ino == present.st_ino)
 		unlink(locks->created);
 }
 
@@ -135,8 +140,10 @@ static int acquire_once(const struct hold *hold, paxshm_lock_handle *handle, con
 {
 	int rc;
 
-	if (hold->count || hold->unwanted)
-		return hold->count ? 1 : -ECANCELED;
+	if (hold->count)
+		return 1;
+	if (hold->unwanted)
+		return -ECANCELED;
 	queued = hold;
 	WITHOUT_GIL(rc, paxshm_lock_acquire(handle, how, grant));
 	queued = NULL;
@@ -177,7 +184,9 @@ static PyObject *hold_lock(PyObject *self, PyObject *arguments)
 	paxshm_lock_unref(handle);
 	if (rc < 0)
 		lock_raise_refused(session->s, rc, &key, &grant);
-	return session_finish(session, rc, &key) ? convert_none() : NULL;
+	if (!session_finish(session, rc, &key))
+		return NULL;
+	return convert_none();
 }
 
 static PyObject *hold_take_from(PyObject *self, PyObject *arguments)
@@ -235,8 +244,10 @@ static PyObject *hold_open(PyObject *self, PyObject *arguments)
 	if (fd >= 0 && flags & O_EXCL && !hold->count)
 		hold->locks.created = realpath(text, NULL);
 	Py_DECREF(bytes);
+	if (fd < 0 && PyErr_Occurred()) /* A signal handler has raised. */
+		return NULL;
 	if (fd < 0)
-		return PyErr_Occurred() ? NULL : convert_path_error(fd, path);
+		return convert_path_error(fd, path);
 	hold->locks.fd = fd;
 	return convert_none();
 }
@@ -256,7 +267,7 @@ static PyObject *hold_record(PyObject *self, PyObject *arguments)
 static PyObject *hold_release(PyObject *self, PyObject *Py_UNUSED(arguments))
 {
 	hold_empty(hold_in_this_process(self), false);
-	return PyErr_Occurred() ? NULL : convert_none();
+	return convert_none_unless_raised();
 }
 
 static PyObject *hold_count(PyObject *self, PyObject *Py_UNUSED(arguments))
@@ -338,7 +349,7 @@ static bool count_acquisition(PyObject *wait, struct hold *hold)
 static PyObject *leave(PyObject *self, uint64_t Py_UNUSED(mark))
 {
 	Py_DecRef(PyObject_CallMethod(self, "release", NULL));
-	return PyErr_Occurred() ? NULL : convert_none();
+	return convert_none_unless_raised();
 }
 
 /* A surplus release has no effect, so all acquisitions can have the same mark. */
@@ -387,12 +398,17 @@ static PyObject *file_lock_release(PyObject *self, PyObject *arguments, PyObject
 	if (!PyArg_ParseTupleAndKeywords(arguments, keywords, "|p:release", names, &force))
 		return NULL;
 	PyObject *object = hold_of(self);
-	struct hold *hold = object ? hold_in_this_process(object) : NULL;
 
-	if (hold && hold->count && (force || --hold->count == 0))
+	if (!object)
+		return convert_none_unless_raised();
+	struct hold *hold = hold_in_this_process(object);
+
+	if (hold->count == 1 || (hold->count && force))
 		hold_empty(hold, false);
-	Py_XDECREF(object);
-	return PyErr_Occurred() ? NULL : convert_none();
+	else if (hold->count)
+		hold->count--;
+	Py_DECREF(object);
+	return convert_none_unless_raised();
 }
 
 static PyObject *check_deadlock(PyObject *Py_UNUSED(module), PyObject *object)
@@ -404,7 +420,9 @@ static PyObject *check_deadlock(PyObject *Py_UNUSED(module), PyObject *object)
 	if (file_holder_exists(&key))
 		return lock_raise_deadlock(&key,
 					   "another FileLock or once(): use one FileLock object, or is_singleton=True");
-	return claim_exists(&key) ? lock_raise_deadlock(&key, "a Lock: release that first") : convert_none();
+	if (claim_exists(&key))
+		return lock_raise_deadlock(&key, "a Lock: release that first");
+	return convert_none();
 }
 
 static PyObject *close_inherited(PyObject *Py_UNUSED(module), PyObject *Py_UNUSED(arguments))

@@ -89,7 +89,9 @@ static PyObject *held_get_value(PyObject *Py_UNUSED(module), PyObject *self)
 
 	if (!run(self, call_read, &value))
 		return NULL;
-	return value.len ? PyBytes_FromStringAndSize(value.bytes, (Py_ssize_t)value.len) : convert_none();
+	if (!value.len)
+		return convert_none();
+	return PyBytes_FromStringAndSize(value.bytes, (Py_ssize_t)value.len);
 }
 
 /* Returns false with an exception. */
@@ -129,7 +131,7 @@ static PyObject *held_release_all(PyObject *Py_UNUSED(module), PyObject *running
 	claim_release_thread("its MPI rank exits");
 	semaphore_release_all(running);
 	file_holder_abandon_all(running);
-	return PyErr_Occurred() ? NULL : convert_none();
+	return convert_none_unless_raised();
 }
 
 PyMethodDef held_functions[] = {

@@ -48,7 +48,9 @@ static bool find_probes(void)
 	PyObject *found, *all, *loop, *tasks, *greenlet;
 	Py_ssize_t seen;
 
-	if (!runners && !(runners = PyImport_ImportModule("paxshm._runners")))
+	if (!runners)
+		runners = PyImport_ImportModule("paxshm._runners");
+	if (!runners)
 		return false;
 	found = PyObject_CallMethod(runners, "find_probes", NULL);
 	bool parsed = found && PyArg_ParseTuple(found, "O!nOOO", &PyDict_Type, &all, &seen, &loop, &tasks, &greenlet);
@@ -69,11 +71,20 @@ static inline bool knows_imports(void)
 	return modules && PyDict_Size(modules) == modules_seen;
 }
 
+/* Returns whether the thread may be running a task. After true, an exception may be set. */
+static inline bool may_run_task(void)
+{
+	if (!running_loop.function)
+		return false;
+	if (running_tasks)
+		return PyDict_Size(running_tasks) != 0;
+	return probe_call(&running_loop) != Py_None;
+}
+
 /* Returns true if the thread certainly runs no task and no spawned greenlet. After false, an exception may be set. */
 static inline bool runs_plainly(const struct holder *holder)
 {
-	if (running_loop.function &&
-	    (running_tasks ? PyDict_Size(running_tasks) != 0 : probe_call(&running_loop) != Py_None))
+	if (may_run_task())
 		return false;
 	return !current_greenlet.function ||
 	       (holder->main_greenlet && probe_call(&current_greenlet) == holder->main_greenlet);
@@ -84,9 +95,11 @@ static inline bool runs_plainly(const struct holder *holder)
 /* Returns false with an exception. */
 static bool learn_thread(struct holder *holder, bool kind_matters)
 {
-	if (current_greenlet.function && !holder->main_greenlet &&
-	    !(holder->main_greenlet = PyObject_CallMethod(runners, "main_greenlet", NULL)))
-		return false;
+	if (current_greenlet.function && !holder->main_greenlet) {
+		holder->main_greenlet = PyObject_CallMethod(runners, "main_greenlet", NULL);
+		if (!holder->main_greenlet)
+			return false;
+	}
 	if (!kind_matters || thread_kind != THREAD_UNKNOWN)
 		return true;
 	PyObject *answer = PyObject_CallMethod(runners, "is_worker", NULL);
@@ -108,7 +121,9 @@ static bool runner_now(struct holder *holder, bool may_be_call, PyObject **ret)
 	may_be_call = may_be_call && thread_kind == THREAD_OF_EXECUTOR;
 	if (!may_be_call && runs_plainly(holder))
 		return true;
-	PyObject *runner = PyErr_Occurred() ? NULL : PyObject_CallMethod(runners, "current", "i", may_be_call);
+	if (PyErr_Occurred())
+		return false;
+	PyObject *runner = PyObject_CallMethod(runners, "current", "i", may_be_call);
 
 	if (runner && runner != Py_None)
 		*ret = PyWeakref_NewRef(runner, NULL);
@@ -124,6 +139,22 @@ static void replace(PyObject **place, PyObject *reference)
 	Py_XDECREF(earlier);
 }
 
+/* Makes the runner `now` the lock's guest, if _runners.py lets it in beside the one that is `inside`. Either may be
+ * NULL, which stands for the thread itself. Returns false with an exception. */
+static bool admit_guest(struct holder *holder, PyObject *inside, PyObject *now)
+{
+	PyObject *verdict = PyObject_CallMethod(runners, "admit", "OOO", holder->key, inside ? inside : Py_None,
+						now ? now : Py_None);
+
+	if (!verdict)
+		return false;
+	Py_XINCREF(now);
+	replace(&holder->guest, now);
+	holder->guest_above = holder->depth;
+	Py_DECREF(verdict);
+	return true;
+}
+
 /* Checks a recursive acquire, and raises if another runner is inside. A thread may hold a lock while it runs a loop,
  * and one task at a time may then re-enter. */
 static bool reenter(struct holder *holder)
@@ -137,18 +168,10 @@ static bool reenter(struct holder *holder)
 	if (holder->depth <= holder->guest_above)
 		Py_CLEAR(holder->guest);
 	PyObject *inside = holder->guest ? holder->guest : holder->runner;
-	PyObject *verdict = inside == now ? NULL
-					  : PyObject_CallMethod(runners, "admit", "OOO", holder->key,
-								inside ? inside : Py_None, now ? now : Py_None);
+	bool may_enter = inside == now || admit_guest(holder, inside, now);
 
-	if (verdict) {
-		Py_XINCREF(now);
-		replace(&holder->guest, now);
-		holder->guest_above = holder->depth;
-	}
 	Py_XDECREF(now);
-	Py_XDECREF(verdict);
-	return inside == now || verdict;
+	return may_enter;
 }
 
 /* The slow path of runner_enter(). For a `with` block it does not look for an executor's call, because the block ends
@@ -169,6 +192,9 @@ static __attribute__((noinline)) bool enter(struct holder *holder, bool in_block
 
 bool runner_enter(struct holder *holder, bool in_block)
 {
-	return (in_block && !holder->depth && !holder->runner && knows_imports() && runs_plainly(holder)) ||
-	       enter(holder, in_block);
+	bool is_first_block = in_block && !holder->depth && !holder->runner;
+
+	if (is_first_block && knows_imports() && runs_plainly(holder))
+		return true;
+	return enter(holder, in_block);
 }
