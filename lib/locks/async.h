@@ -21,7 +21,12 @@
 #include "lib/key/handle.h"
 #include "lib/session/call.h"
 
-enum async_stage { ASYNC_UNSENT, ASYNC_SENT, ASYNC_PARKED, ASYNC_DUE /* in calls.answered without a new answer */ };
+enum async_stage : uint8_t {
+	ASYNC_UNSENT,
+	ASYNC_SENT,
+	ASYNC_PARKED,
+	ASYNC_DUE, /* in calls.answered without a new answer */
+};
 
 struct async_acquire {
 	struct paxshm_lock_handle *handle; /* NULL if the slot has no asynchronous acquire */
@@ -29,7 +34,7 @@ struct async_acquire {
 	uint64_t due_ns;   /* the deadline; after a withdrawal, the time by which the agent must answer */
 	uint64_t pause_ns; /* it stays PARKED at least until this time */
 	int32_t withdrawn; /* 0, -ETIMEDOUT or -ECANCELED */
-	uint8_t stage;     /* enum async_stage */
+	enum async_stage stage;
 	bool in_outbox;
 	struct wait_notice notice;
 };

@@ -51,11 +51,10 @@ int find_command(const char *file, char *ret)
 /* For dl_iterate_phdr(3): stores the path of the library or program that contains this code. `ret` is zeroed. For a
  * program it uses readlink(), which still yields the directory after an upgrade has replaced the file. Only the
  * first link is emulated by qemu-user, and only the second one outlasts the main thread. */
-static int find_own_file(struct dl_phdr_info *info, size_t size, void *ret)
+static int find_own_file(struct dl_phdr_info *info, size_t, void *ret)
 {
 	uintptr_t here = (uintptr_t)find_own_file;
 
-	(void)size;
 	for (unsigned i = 0; i < info->dlpi_phnum; i++) {
 		uintptr_t from = info->dlpi_addr + info->dlpi_phdr[i].p_vaddr;
 

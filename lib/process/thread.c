@@ -10,9 +10,8 @@
 
 #define USABLE_BYTES ((size_t)2 << 20)
 
-static int add_tls(struct dl_phdr_info *object, size_t size, void *bytes)
+static int add_tls(struct dl_phdr_info *object, size_t, void *bytes)
 {
-	(void)size;
 	for (const ElfW(Phdr) *p = object->dlpi_phdr; p < object->dlpi_phdr + object->dlpi_phnum; p++)
 		*(size_t *)bytes += p->p_type == PT_TLS ? p->p_memsz + p->p_align : 0;
 	return 0;

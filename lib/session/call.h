@@ -24,10 +24,10 @@
 
 struct paxshm_session;
 
-enum call_state { CALL_FREE = 0, CALL_WAITING, CALL_ANSWERED, CALL_GIVEN_UP, CALL_LATE };
+enum call_state : uint8_t { CALL_FREE = 0, CALL_WAITING, CALL_ANSWERED, CALL_GIVEN_UP, CALL_LATE };
 
 struct call {
-	uint8_t state;    /* enum call_state */
+	enum call_state state;
 	uint8_t op;       /* of its request */
 	bool async;       /* no thread waits for it: its answer puts it into `answered` */
 	bool uncancelled; /* GIVEN_UP: its CANCEL is not yet in the ring */
