@@ -61,9 +61,9 @@ static int move_partial_away(struct attempt *a, struct once_stamp stamp)
 		return fail_to_move(a, "the output of an unfinished attempt", rc);
 	}
 	if (*a->partial)
-		print_error("paxshm: %s: an attempt did not finish, so its output was moved to %s; a success "
-			    "deletes what it replaces there, and work that can continue from such output needs "
-			    "--resume\n",
+		print_error("paxshm: %s: an attempt did not finish, so the work begins again. Its output was moved to "
+			    "%s, where "
+			    "a success deletes what it replaces. To continue from such output, use --resume\n",
 			    path, a->partial);
 	return 0;
 }
