@@ -222,7 +222,8 @@ Test(file_exclusion, a_key_that_can_name_no_file_is_granted)
 	cr_assert_eq(symlink("c", "c"), 0);
 	cr_expect_eq(try_below_directory("/c/loop"), 0);
 	cr_expect_eq(try_key("/no-such-application/config"), 0);
-	cr_expect_eq(try_key("/dev/null/config"), 0);
+	cr_assert_eq(close(creat("b", 0600)), 0);
+	cr_expect_eq(try_below_directory("/b/config"), 0);
 	cr_expect_eq(try_key("/"), 0);
 	cr_expect_eq(try_key("...and so on"), 0);
 }
