@@ -286,9 +286,12 @@ int deadlock_watch_look(struct wait_watch *watch)
 
 	if (asks && verdict == wait_verdict(w->number, true))
 		return -EDEADLK;
-	struct paxshm_session *other = s->files.job ?: atom_load_acquire(&s->files.session);
+	struct paxshm_session *other = s->files.job; /* the other one of a job's two sessions */
 
-	w->first_look_ns = w->first_look_ns ?: sys_now_ns();
+	if (!other)
+		other = atom_load_acquire(&s->files.session);
+	if (!w->first_look_ns)
+		w->first_look_ns = sys_now_ns();
 	if ((other || s->deadlocks.n_enclosing) && !verdict && sys_now_ns() >= w->first_look_ns + LASTING_NS)
 		explain_wait_across(w, other);
 	pthread_mutex_lock(&s->mutex);

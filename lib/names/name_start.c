@@ -162,8 +162,10 @@ int name_start_await(struct name_start *start, struct wait_limit wait_limit)
 	}
 	if (rc == 0 && read(start->told, told, sizeof(told)) != sizeof(told))
 		rc = -EIO;
-	if (rc == 0)
-		rc = told[1] ? NAME_NO_PROCESS : told[0] > 0 ? -ECHILD : told[0];
+	if (rc == 0 && told[1])
+		rc = NAME_NO_PROCESS;
+	else if (rc == 0)
+		rc = told[0] > 0 ? -ECHILD : told[0];
 	close(start->told);
 	start->told = -1;
 	return rc;

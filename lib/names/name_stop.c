@@ -65,8 +65,10 @@ static int request_stop(struct paxshm_session *s, const void *key, size_t len, u
 	while (rc == 0) {
 		asked = present;
 		rc = call_run(s, &request, wait_limit, &answer);
-		if (rc || answer.result != -ESRCH)
-			return rc ? rc : answer.result > 0 ? -EPROTO : answer.result;
+		if (rc)
+			return rc;
+		if (answer.result != -ESRCH)
+			return answer.result > 0 ? -EPROTO : answer.result;
 		rc = await_published(s, key, len, wait_limit, &present);
 		if (rc == 0 && (!present || present == asked))
 			rc = -ESRCH;

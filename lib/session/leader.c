@@ -18,5 +18,7 @@ int paxshm_move_leader(paxshm_session *s, uint32_t host_id)
 	rc = call_run(s, &request, session_wait_limit(s, sys_now_ns() + s->agent_timeout_ns, &interrupted), &answer);
 	if (rc == 0)
 		rc = answer.result;
-	return rc == -ETIMEDOUT ? -ENOTCONN : rc > 0 ? -EPROTO : rc;
+	if (rc == -ETIMEDOUT)
+		return -ENOTCONN;
+	return rc > 0 ? -EPROTO : rc;
 }
