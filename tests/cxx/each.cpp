@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Tests the loop of paxshm::each in the working directory. The tests of lib/once cover how workers share a list.
+// Tests the loop of paxshm::each in the working directory. The tests of lib/each cover how workers share a list.
 #include <cstdio>
 #include <fstream>
 #include <functional>

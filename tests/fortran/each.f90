@@ -1,5 +1,5 @@
 ! SPDX-License-Identifier: Apache-2.0
-! Tests the calls paxshm_each_* in the working directory. The tests of lib/once cover how workers share a list.
+! Tests the calls paxshm_each_* in the working directory. The tests of lib/each cover how workers share a list.
 program each_test
   use paxshm
   implicit none

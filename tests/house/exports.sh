@@ -3,7 +3,7 @@
 #
 # Checks that the public header, both libraries and the manual have exactly the same functions. The library must need
 # only libc, and must not contain the agent's state machine or snapshot code. It also exports one variable, for C++.
-# libpaxshm.a also has the functions of lib/private.h, lib/once/once.h and lib/once/each.h. Each public structure must
+# libpaxshm.a also has the functions of lib/private.h, lib/once/once.h and lib/each/each.h. Each public structure must
 # have a pinned size.
 set -eu
 BUILD=${BUILD:-build}
@@ -23,7 +23,7 @@ same() { # same WHAT NAMES
 }
 
 same libpaxshm.so "$(nm -D --defined-only "$BUILD/libpaxshm.so" | awk '$2 != "A" { sub(/@.*/, "", $3); print $3 }' | sort)"
-same libpaxshm.a "$(nm -g --defined-only "$BUILD/libpaxshm.a" | awk 'NF == 3 { print $3 }' | grep -vxF "$(functions_of lib/private.h; functions_of lib/once/once.h; functions_of lib/once/each.h)" | sort)"
+same libpaxshm.a "$(nm -g --defined-only "$BUILD/libpaxshm.a" | awk 'NF == 3 { print $3 }' | grep -vxF "$(functions_of lib/private.h; functions_of lib/once/once.h; functions_of lib/each/each.h)" | sort)"
 
 needed=$(readelf -d "$BUILD/libpaxshm.so" | sed -n 's/.*(NEEDED).*\[\(.*\)\]/\1/p' | grep -vE '^(libc|ld-linux.*)\.so' || true)
 if [ -n "$needed" ]; then

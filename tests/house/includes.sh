@@ -50,7 +50,7 @@ may() {
 	case $1 in lib/paxshm.h) return 1 ;; esac
 	case $2 in lib/base/* | lib/process/*) return 0 ;; esac
 	case $1 in tools/* | bench/*) case $2 in lib/convention/* | lib/file/* | lib/job/* | lib/private.h | tools/common/*) return 0 ;; esac ;; esac
-	case $1 in tools/* | bench/*) case $2 in lib/file_lock/hidden/* | lib/once/once.h | lib/once/terms.h | lib/once/each.h | lib/once/each_field.h) return 0 ;; esac ;; esac
+	case $1 in tools/* | bench/*) case $2 in lib/file_lock/hidden/* | lib/once/once.h | lib/once/terms.h | lib/each/each.h | lib/each/each_field.h) return 0 ;; esac ;; esac
 	case $1 in
 	lib/convention/program_end.h) case $2 in lib/paxshm.h) return 0 ;; esac ;;
 	lib/base/version.h) case $2 in lib/paxshm.h) return 0 ;; esac ;;

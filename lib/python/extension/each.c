@@ -3,7 +3,7 @@
 #include "lib/private.h"
 #include "lib/python/extension/module.h"
 
-#include "lib/once/each.h"
+#include "lib/each/each.h"
 #include "lib/python/extension/file_holder.h"
 #include "lib/python/extension/once.h"
 #include "lib/python/extension/own_pid.h"

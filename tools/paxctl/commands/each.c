@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* paxctl each LIST OUTPUT [-- CMD]: a worker of lib/once/each.h, or the report of how far the work is. */
+/* paxctl each LIST OUTPUT [-- CMD]: a worker of lib/each/each.h, or the report of how far the work is. */
 #include "lib/base/print.h"
 #include "tools/paxctl/each/item_list.h"
 #include "tools/paxctl/each/report.h"

@@ -8,7 +8,7 @@
 #ifndef PAXSHM_TOOLS_PAXCTL_EACH_PROGRESS_H
 #define PAXSHM_TOOLS_PAXCTL_EACH_PROGRESS_H
 
-#include "lib/once/each.h"
+#include "lib/each/each.h"
 
 /* Returns whether standard error is a terminal that can show the line. */
 bool progress_is_possible(void);

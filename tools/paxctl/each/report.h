@@ -7,7 +7,7 @@
 #ifndef PAXSHM_TOOLS_PAXCTL_EACH_REPORT_H
 #define PAXSHM_TOOLS_PAXCTL_EACH_REPORT_H
 
-#include "lib/once/each.h"
+#include "lib/each/each.h"
 #include "tools/paxctl/each/each_options.h"
 
 #define EXIT_INCOMPLETE 1

@@ -8,7 +8,7 @@
 #ifndef PAXSHM_TOOLS_PAXCTL_EACH_SHELL_LINE_H
 #define PAXSHM_TOOLS_PAXCTL_EACH_SHELL_LINE_H
 
-#include "lib/once/each_field.h"
+#include "lib/each/each_field.h"
 
 /* Returns the name of the variable that must have a field's value. */
 const char *shell_line_variable(enum each_field field);

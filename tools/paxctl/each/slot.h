@@ -10,7 +10,7 @@
 
 #include <stdatomic.h>
 
-#include "lib/once/each.h"
+#include "lib/each/each.h"
 #include "tools/paxctl/each/each_options.h"
 
 /* Runs in a child of the process that has prepared `each`. All slots share `has_explained`, so that only the first to

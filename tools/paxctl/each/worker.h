@@ -10,7 +10,7 @@
 #ifndef PAXSHM_TOOLS_PAXCTL_EACH_WORKER_H
 #define PAXSHM_TOOLS_PAXCTL_EACH_WORKER_H
 
-#include "lib/once/each.h"
+#include "lib/each/each.h"
 #include "tools/paxctl/each/each_options.h"
 
 /* Does the work, and closes `each`. Returns the exit status, or ends by the signal that the worker has got. */

@@ -2,12 +2,12 @@
 /*
  * each_piece: one worker's attempt at one piece, which is an attempt of `once` with a count in the run's notes.
  *
- * Used by: each.c.
+ * Used by: the other files of `each`.
  */
-#ifndef PAXSHM_LIB_ONCE_EACH_PIECE_H
-#define PAXSHM_LIB_ONCE_EACH_PIECE_H
+#ifndef PAXSHM_LIB_EACH_EACH_PIECE_H
+#define PAXSHM_LIB_EACH_EACH_PIECE_H
 
-#include "lib/once/each_notes.h"
+#include "lib/each/each_notes.h"
 
 enum each_try {
 	TRY_BEGUN,

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "lib/once/each_team.h"
+#include "lib/each/each_team.h"
 
 #include <inttypes.h>
 
 #include "lib/locks/lock.h"
-#include "lib/once/each_plan.h"
+#include "lib/each/each_plan.h"
 
 #define KEY_BYTES 64
 #define PATIENCE_NS (30 * NS_PER_S)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "lib/once/each_piece.h"
+#include "lib/each/each_piece.h"
 
 #include <unistd.h>
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "lib/once/each_wait.h"
+#include "lib/each/each_wait.h"
 
 #include <inttypes.h>
 #include <unistd.h>

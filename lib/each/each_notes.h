@@ -8,10 +8,10 @@
  *
  * Used by: the other files of `each`.
  */
-#ifndef PAXSHM_LIB_ONCE_EACH_NOTES_H
-#define PAXSHM_LIB_ONCE_EACH_NOTES_H
+#ifndef PAXSHM_LIB_EACH_EACH_NOTES_H
+#define PAXSHM_LIB_EACH_EACH_NOTES_H
 
-#include "lib/once/each_list.h"
+#include "lib/each/each_list.h"
 #include "lib/once/entry.h"
 
 #define EACH_ATTEMPTS 3                   /* A run begins a piece at most so often. */

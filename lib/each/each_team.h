@@ -12,12 +12,12 @@
  *
  * The functions that return an int return 0, or an error of the session or of wait_limit_over().
  *
- * Used by: each.c.
+ * Used by: the other files of `each`.
  */
-#ifndef PAXSHM_LIB_ONCE_EACH_TEAM_H
-#define PAXSHM_LIB_ONCE_EACH_TEAM_H
+#ifndef PAXSHM_LIB_EACH_EACH_TEAM_H
+#define PAXSHM_LIB_EACH_EACH_TEAM_H
 
-#include "lib/once/each_notes.h"
+#include "lib/each/each_notes.h"
 #include "lib/session/wait_limit.h"
 
 /* This is the value of the turn. */

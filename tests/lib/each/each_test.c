@@ -10,8 +10,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "lib/once/each.h"
-#include "lib/once/each_team.h"
+#include "lib/each/each.h"
+#include "lib/each/each_team.h"
 #include "tests/lib/one_session.h"
 
 static char folder[] = "/tmp/paxshm-each-test-XXXXXX";

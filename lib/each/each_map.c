@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "lib/once/each_map.h"
+#include "lib/each/each_map.h"
 
 #include <errno.h>
 #include <stdlib.h>

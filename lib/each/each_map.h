@@ -4,8 +4,8 @@
  *
  * Used by: each_list.c and each_survey.c.
  */
-#ifndef PAXSHM_LIB_ONCE_EACH_MAP_H
-#define PAXSHM_LIB_ONCE_EACH_MAP_H
+#ifndef PAXSHM_LIB_EACH_EACH_MAP_H
+#define PAXSHM_LIB_EACH_EACH_MAP_H
 
 #include <stddef.h>
 #include <stdint.h>

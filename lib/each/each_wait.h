@@ -2,12 +2,12 @@
 /*
  * each_wait: keeps the wait for a busy piece from being a silent hang. Only the holder of the turn calls this.
  *
- * Used by: each.c.
+ * Used by: each_take.c.
  */
-#ifndef PAXSHM_LIB_ONCE_EACH_WAIT_H
-#define PAXSHM_LIB_ONCE_EACH_WAIT_H
+#ifndef PAXSHM_LIB_EACH_EACH_WAIT_H
+#define PAXSHM_LIB_EACH_EACH_WAIT_H
 
-#include "lib/once/each_notes.h"
+#include "lib/each/each_notes.h"
 
 /* Returns -EDEADLK, after a message, if this thread or a paxctl around it holds the piece's lock, and otherwise 0. */
 int each_wait_refuse_own_lock(struct each_list *list, paxshm_session *s, uint32_t piece);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "lib/once/each_plan.h"
+#include "lib/each/each_plan.h"
 
 #include <errno.h>
 #include <fcntl.h>

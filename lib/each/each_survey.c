@@ -6,7 +6,7 @@
  * there.
  */
 #define _GNU_SOURCE
-#include "lib/once/each_survey.h"
+#include "lib/each/each_survey.h"
 
 #include <dirent.h>
 #include <unistd.h>

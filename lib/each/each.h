@@ -12,8 +12,8 @@
  *
  * Used by: paxctl. As with lib/private.h, only libpaxshm.a has these functions.
  */
-#ifndef PAXSHM_LIB_ONCE_EACH_H
-#define PAXSHM_LIB_ONCE_EACH_H
+#ifndef PAXSHM_LIB_EACH_EACH_H
+#define PAXSHM_LIB_EACH_EACH_H
 
 #include "lib/once/once.h"
 

@@ -5,8 +5,8 @@
  *
  * Used by: each_list.c for outputs and inputs, and paxctl each for commands.
  */
-#ifndef PAXSHM_LIB_ONCE_EACH_FIELD_H
-#define PAXSHM_LIB_ONCE_EACH_FIELD_H
+#ifndef PAXSHM_LIB_EACH_EACH_FIELD_H
+#define PAXSHM_LIB_EACH_EACH_FIELD_H
 
 #include <stddef.h>
 #include <stdint.h>

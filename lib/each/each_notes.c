@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "lib/once/each_notes.h"
+#include "lib/each/each_notes.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -6,12 +6,12 @@
  *
  * Used by: the other files of `each`.
  */
-#ifndef PAXSHM_LIB_ONCE_EACH_LIST_H
-#define PAXSHM_LIB_ONCE_EACH_LIST_H
+#ifndef PAXSHM_LIB_EACH_EACH_LIST_H
+#define PAXSHM_LIB_EACH_EACH_LIST_H
 
 #include <linux/limits.h>
 
-#include "lib/once/each_map.h"
+#include "lib/each/each_map.h"
 #include "lib/once/once.h"
 
 #define NO_PIECE UINT32_MAX

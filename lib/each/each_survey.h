@@ -3,12 +3,12 @@
  * each_survey: finds out which pieces are done, without a lock. It lists a directory that has many outputs, and looks
  * at an output as `once` does only if the listings leave a doubt.
  *
- * Used by: each.c.
+ * Used by: each_turn.c and each_undone.c.
  */
-#ifndef PAXSHM_LIB_ONCE_EACH_SURVEY_H
-#define PAXSHM_LIB_ONCE_EACH_SURVEY_H
+#ifndef PAXSHM_LIB_EACH_EACH_SURVEY_H
+#define PAXSHM_LIB_EACH_EACH_SURVEY_H
 
-#include "lib/once/each_plan.h"
+#include "lib/each/each_plan.h"
 #include "lib/session/wait_limit.h"
 
 /* A client's cache may show a finished output as absent. A check looks again at each such piece, unless this run has

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "lib/once/each_field.h"
+#include "lib/each/each_field.h"
 
 #include "lib/base/base.h"
 

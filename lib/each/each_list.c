@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "lib/once/each_list.h"
+#include "lib/each/each_list.h"
 
 #include <errno.h>
 #include <unistd.h>
@@ -9,7 +9,7 @@
 #include "lib/base/small_file.h"
 #include "lib/file/path.h"
 #include "lib/file/place.h"
-#include "lib/once/each_field.h"
+#include "lib/each/each_field.h"
 #include "lib/open/open.h"
 #include "shm/sys.h"
 

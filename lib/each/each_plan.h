@@ -3,12 +3,12 @@
  * each_plan: the result of a survey, and the order in which its pieces begin. One worker makes it, and the others read
  * it from a file beside the notes, so that they need not look at the outputs.
  *
- * Used by: each.c and each_survey.c.
+ * Used by: the other files of `each`.
  */
-#ifndef PAXSHM_LIB_ONCE_EACH_PLAN_H
-#define PAXSHM_LIB_ONCE_EACH_PLAN_H
+#ifndef PAXSHM_LIB_EACH_EACH_PLAN_H
+#define PAXSHM_LIB_EACH_EACH_PLAN_H
 
-#include "lib/once/each_notes.h"
+#include "lib/each/each_notes.h"
 
 enum each_mark : char { PLAN_DONE = 'd', PLAN_UNTRIED = 'u', PLAN_TRIED = 't' };
 
