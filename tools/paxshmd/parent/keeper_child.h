@@ -41,6 +41,9 @@ int keeper_child_start_voter(struct keeper_child *ret, struct config *config, in
 
 /* Whether programs can take locks now: the host is registered and has a lease. Opens `session` if it can. */
 bool keeper_child_is_ready(struct keeper_child *k);
+
+/* Whether they can also read the tables. A host may get its lease before it has applied the leader's latest slots. */
+bool keeper_child_serves_programs(struct keeper_child *k);
 void keeper_child_close_session(struct keeper_child *k);
 
 /* Has the keeper apply another configuration, as it does on SIGHUP. 0; or -errno, explained in why[CONFIG_WHY]. */
