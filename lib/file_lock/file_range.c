@@ -129,9 +129,12 @@ static int take(struct paxshm_lock_handle *l, const struct paxshm_acquire *how)
 	if (rc)
 		return rc;
 	turn_end(&x->turn);
-	if (!x->range.holds) /* No shared lock file exists, and none can be created. */
-		return files_check_unmarked(l->session, x->path);
-	return 0;
+	if (range_lock_has_lock_file(&x->range))
+		return 0;
+	rc = files_check_unmarked(l->session, x->path);
+	if (rc)
+		(void)range_lock_release(&x->range, true);
+	return rc;
 }
 
 int file_range_try(struct paxshm_lock_handle *l, const struct paxshm_acquire *how)

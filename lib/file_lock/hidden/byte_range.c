@@ -312,7 +312,8 @@ int byte_range_lock(struct byte_range *r, int fd)
 {
 	if (!r->mount.has_locks)
 		return -ENOLCK;
-	int rc = r->mount.is_overlay ? keep_descriptor(r, fd) : keep_mapping(r, fd);
+	bool can_map = !r->mount.is_overlay && !r->is_on_directory;
+	int rc = can_map ? keep_mapping(r, fd) : keep_descriptor(r, fd);
 
 	if (rc)
 		return rc;

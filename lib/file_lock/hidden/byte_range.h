@@ -2,9 +2,9 @@
 /*
  * byte_range: the kernel's locks on one shared lock file. A mapping keeps the file open, and with it the locks. Unlike
  * a descriptor, it is not limited by `ulimit -n`, is not inherited by fork(2), and cannot be closed by the program.
- * On an overlay, a mapping refers to the file underneath, so a descriptor is kept there.
+ * On an overlay, a mapping refers to the file underneath, and a directory has none, so a descriptor is kept there.
  *
- * Used by: lock_file.c, turn.c and paxctl check.
+ * Used by: lock_file.c, directory_hold.c, turn.c and paxctl check.
  */
 #ifndef PAXSHM_LIB_FILE_LOCK_HIDDEN_BYTE_RANGE_H
 #define PAXSHM_LIB_FILE_LOCK_HIDDEN_BYTE_RANGE_H
@@ -28,6 +28,7 @@ struct byte_range {
 	unsigned permits, permit; /* as in struct range_request */
 	bool is_shared;
 	bool is_read_only; /* the descriptor is, so it can take no write lock */
+	bool is_on_directory;
 	bool looks_for_waiters;
 
 	/* These are set by byte_range_lock(). */

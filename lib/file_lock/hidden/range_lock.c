@@ -16,7 +16,9 @@
 #include "lib/base/base.h"
 #include "lib/base/print.h"
 #include "lib/file/path.h"
+#include "lib/file_lock/hidden/directory_hold.h"
 #include "lib/file_lock/hidden/pool_file.h"
+#include "lib/file_lock/hidden/signpost.h"
 
 #define PASSES_MAX 4
 
@@ -37,6 +39,7 @@ struct descent {
 
 	size_t served;    /* the highest directory whose shared lock file serves this holder; 0: none */
 	size_t closed;    /* the lowest whose file does not; 0: none */
+	size_t lowest;    /* the lowest whose file this holder has taken; 0: none */
 	bool had_no_room; /* for a new shared lock file */
 };
 
@@ -109,6 +112,7 @@ static int take_existing(struct descent *d, size_t directory)
 
 	if (h) {
 		keep(d->lock, h);
+		d->lowest = directory;
 		if (!lock_file_serves(h))
 			d->closed = directory;
 		else if (!d->served)
@@ -121,6 +125,19 @@ static int take_existing(struct descent *d, size_t directory)
 		return rc;
 	if (rc != -ENOENT && hidden_file_exists(tree_hidden_path(&d->tree, directory, SHARED_LOCK_FILE, path)))
 		d->closed = directory;
+	return 0;
+}
+
+static int take_all_existing(struct descent *d)
+{
+	for (size_t at = d->tree.first; at < d->end; at = next_directory(d, at)) {
+		int rc = take_existing(d, at);
+
+		if (rc)
+			return rc;
+	}
+	if (S_ISDIR(d->of_file.st_mode) && is_shared_path(d) && directory_hold_is_taken(d->request))
+		return -EBUSY;
 	return 0;
 }
 
@@ -162,17 +179,6 @@ static int create_in(struct descent *d, size_t directory)
 	return hidden_file_is_out_of_reach(rc) ? 0 : rc;
 }
 
-/* Returns whether the locked file is itself a directory, in which other users can write. */
-static bool locks_shared_directory(const struct descent *d)
-{
-	const struct tree *t = &d->tree;
-	bool is_directory = d->end != t->end;
-
-	if (!is_directory || tree_is_private(t))
-		return false;
-	return writers_include_others(writers_of(t->path, &d->of_file, t->mount.kind, t->user));
-}
-
 /* Creates a shared lock file in the highest directory that allows it, above any that serves this holder already. A
  * locked directory gets one inside only as a last resort. Returns as create_in(). */
 static int create_highest(struct descent *d)
@@ -186,7 +192,7 @@ static int create_highest(struct descent *d)
 		if (rc)
 			return rc;
 	}
-	if (!d->served && locks_shared_directory(d))
+	if (!d->served && tree_locks_shared_directory(t, &d->of_file))
 		return create_in(d, t->end);
 	return 0;
 }
@@ -225,6 +231,19 @@ static size_t find_unaware_owner(const struct descent *d)
 	return pool_file_find_owners(&d->tree);
 }
 
+/* Returns the directory in which a container needs a shared lock file, because others may have theirs above its mount,
+ * or 0. */
+static size_t find_unseen_parent(const struct descent *d)
+{
+	const struct tree *t = &d->tree;
+
+	if (tree_may_hide_lock_file(t))
+		return t->first;
+	if (tree_may_hide_lock_file_of_directory(t, &d->of_file))
+		return t->end;
+	return signpost_find(t, &d->of_file);
+}
+
 /* Refuses to create the first shared lock file of a path if others may hold the file without byte-range locks, or with
  * locks in a directory that this process cannot see. Their present holders would not notice the new file. */
 static int check_unseen_holders(const struct descent *d)
@@ -243,13 +262,15 @@ static int check_unseen_holders(const struct descent *d)
 			   can_create ? "run once" : "ask that user to run once");
 		return refuse(d, problem, "touch", directory);
 	}
-	if (tree_may_hide_lock_file(t)) {
+	directory = find_unseen_parent(d);
+	if (directory) {
+		bool can_create = access(tree_directory(t, directory, (char[HIDDEN_PATH_BYTES]){}), W_OK) == 0;
+
 		print_into(problem, sizeof(problem),
 			   "this container sees only a part of the file system, so other jobs do not exclude it "
 			   "yet%s " WHEN_IDLE ", %s",
-			   for_readers,
-			   t->top == t->first ? "run once" : "let somebody who can write that directory run once");
-		return refuse(d, problem, "touch", t->first);
+			   for_readers, can_create ? "run once" : "let somebody who can write that directory run once");
+		return refuse(d, problem, "touch", directory);
 	}
 	return 0;
 }
@@ -283,8 +304,25 @@ static bool can_change_file(const struct descent *d)
 	return d->tree.top != 0;
 }
 
+/* Of those who find no room for a shared lock file, only the owner of a locked directory may go on, in order to delete
+ * files there. Somebody else may have created that file meanwhile, so the owner looks again. */
+static int go_on_without_room(struct descent *d)
+{
+	struct range_hold *h;
+
+	if (!S_ISDIR(d->of_file.st_mode) || d->of_file.st_uid != d->tree.user)
+		return -ENOSPC;
+	int rc = directory_hold_take(d->request, &h);
+
+	if (h)
+		keep(d->lock, h);
+	if (rc == 0)
+		return take_all_existing(d);
+	return rc == -EBUSY ? rc : -ENOSPC;
+}
+
 /* Decides whether a holder may go on although no shared lock file serves it. */
-static int check_unserved(const struct descent *d)
+static int check_unserved(struct descent *d)
 {
 	bool must_write = can_change_file(d) && !d->request->is_shared;
 	bool writes_shared_path = must_write && is_shared_path(d);
@@ -295,9 +333,8 @@ static int check_unserved(const struct descent *d)
 	/* Any stranger can leave a file in a public directory, so that one counts only if others can write the path. */
 	if (d->closed && (writes_shared_path || !tree_is_public_top(&d->tree, d->closed)))
 		return refuse_closed_file(d, must_write);
-	/* A full disk does not prevent the lock of a directory, because the holder may want to delete files there. */
-	if (d->had_no_room && writes_shared_path && S_ISREG(d->of_file.st_mode))
-		return -ENOSPC;
+	if (d->had_no_room && is_shared_path(d))
+		return go_on_without_room(d);
 	return 0;
 }
 
@@ -327,15 +364,10 @@ static void watch_forks(void)
 
 /* ---- all steps ---- */
 
-static int descend(struct descent *d)
+static int add_lock_file(struct descent *d)
 {
+	bool has_found_no_file = !d->lowest && !d->closed;
 	int rc = 0;
-
-	for (size_t at = d->tree.first; at < d->end && rc == 0; at = next_directory(d, at))
-		rc = take_existing(d, at);
-	if (rc || d->request->only_tests || !wants_new_file(d))
-		return rc;
-	bool has_found_no_file = !d->lock->holds && !d->closed;
 
 	if (has_found_no_file)
 		rc = check_unseen_holders(d);
@@ -346,7 +378,20 @@ static int descend(struct descent *d)
 	return check_unserved(d);
 }
 
-/* Returns -EAGAIN if a shared lock file has appeared. */
+static int descend(struct descent *d)
+{
+	int rc = take_all_existing(d);
+
+	if (rc || d->request->only_tests)
+		return rc;
+	if (wants_new_file(d))
+		rc = add_lock_file(d);
+	if (rc == 0 && d->lowest && signpost_leave(&d->tree, &d->of_file, d->lowest))
+		return -EAGAIN;
+	return rc;
+}
+
+/* Returns -EAGAIN if a hidden file has appeared. */
 static int take_all(const struct range_request *request, struct range_lock *lock, struct range_obstacle *obstacle)
 {
 	static pthread_once_t once = PTHREAD_ONCE_INIT;
@@ -468,6 +513,14 @@ bool range_lock_is_held(const struct range_lock *lock)
 		if ((all_count || lock_file_serves(h)) && lock_file_was_taken_by_other(h))
 			return false;
 	return true;
+}
+
+bool range_lock_has_lock_file(const struct range_lock *lock)
+{
+	for (const struct range_hold *h = lock->holds; h; h = h->next)
+		if (!h->range.is_on_directory)
+			return true;
+	return false;
 }
 
 bool range_lock_release(struct range_lock *lock, bool is_valid)

@@ -15,12 +15,12 @@
 #include "lib/file_lock/hidden/lock_file.h"
 
 struct range_lock {               /* zeros: nothing is held */
-	struct range_hold *holds; /* one for each shared lock file */
+	struct range_hold *holds; /* one for each shared lock file, or one of directory_hold.h */
 	uint64_t stamp; /* differs from that of the file's previous acquire if another service may have held it since */
 };
 
-/* Returns 0, and holds nothing if there is no shared lock file and none can be created. Otherwise it takes nothing,
- * and returns:
+/* Returns 0, even if there is no shared lock file and this user has no place for one. Otherwise it takes nothing, and
+ * returns:
  *   -EBUSY      Another service holds the lock, is trying to, or has waited longer. Two that try at once may both
  *               fail, so repeat the call after turn_pause_ns(). `obstacle` describes the holder.
  *   -ENOLCK     The service is a job without a home, and can take no byte-range lock that reaches other nodes.
@@ -33,6 +33,8 @@ int range_lock_acquire(const struct range_request *request, struct range_lock *r
  * after an error. `is_valid` is as for range_lock_release(). */
 int range_lock_renew(const struct range_request *request, struct range_lock *lock, bool is_valid,
 		     struct range_obstacle *obstacle);
+
+bool range_lock_has_lock_file(const struct range_lock *lock);
 
 /* Returns false if the lock was lost: another service has acquired it exclusively meanwhile. Lustre cannot tell. */
 bool range_lock_is_held(const struct range_lock *lock);

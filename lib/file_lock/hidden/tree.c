@@ -30,17 +30,39 @@ bool tree_is_private(const struct tree *t)
 	return t->seal && t->seal_owner == t->user;
 }
 
+bool tree_locks_shared_directory(const struct tree *t, const struct stat *of_file)
+{
+	bool is_root_directory = !t->path[1];
+
+	if (!S_ISDIR(of_file->st_mode) || is_root_directory || tree_is_private(t))
+		return false;
+	return writers_include_others(writers_of(t->path, of_file, t->mount.kind, t->user));
+}
+
+/* The directories of a system and of groups are root's. They are usually the top of their tree. */
+static bool is_of_ordinary_user(const struct stat *directory)
+{
+	return directory->st_uid != 0 && !tree_is_public(directory);
+}
+
 /* A user who owns a directory on the path is exempt, unless that user shares the path with others and can create no
  * shared lock file on it. */
 bool tree_may_hide_lock_file(const struct tree *t)
 {
 	bool is_bound = t->mount.is_part && t->first == t->mount.point_len && t->first < t->end;
 
-	if (!is_bound || t->of_first.st_uid == 0 || tree_is_public(&t->of_first))
+	if (!is_bound || !is_of_ordinary_user(&t->of_first))
 		return false;
 	if (!t->has_own_directory)
 		return true;
 	return !t->top && t->has_shared_directory && !tree_is_private(t);
+}
+
+bool tree_may_hide_lock_file_of_directory(const struct tree *t, const struct stat *of_file)
+{
+	bool is_bound = t->mount.is_part && S_ISDIR(of_file->st_mode) && !t->path[t->mount.point_len];
+
+	return is_bound && is_of_ordinary_user(of_file) && of_file->st_uid != t->user;
 }
 
 char *tree_directory(const struct tree *t, size_t directory, char ret[HIDDEN_PATH_BYTES])
@@ -134,6 +156,23 @@ static bool would_be_better_top(const struct tree *t, struct writers writers)
 	return top_is_roots_alone && writers_include_others(writers) && !tree_is_private(t);
 }
 
+/* Returns whether this user can write the directory at hand, and asks the kernel only if the top does not tell. */
+static bool can_write(const struct tree *t, const char *directory)
+{
+	return t->top && (t->top == t->end || access(directory, W_OK) == 0);
+}
+
+static void note_other_users(struct tree *t, const char *directory, const struct stat *st, struct writers writers)
+{
+	if (st->st_uid != t->user)
+		t->foreign = t->end;
+	if (!writers_include_others(writers))
+		return;
+	t->has_shared_directory = true;
+	if (!t->shared && can_write(t, directory))
+		t->shared = t->end;
+}
+
 static int add_directory(struct tree *t, const char *directory, const struct stat *st)
 {
 	if (!t->seal && seals(t, directory, st)) {
@@ -155,7 +194,8 @@ static int add_directory(struct tree *t, const char *directory, const struct sta
 	if (t->end == t->first)
 		t->of_first = *st;
 	t->of_last = *st;
-	t->has_shared_directory |= writers_include_others(writers) && !tree_is_public(st);
+	if (!tree_is_public(st))
+		note_other_users(t, directory, st, writers);
 	t->has_own_directory |= st->st_uid == t->user;
 	return 0;
 }

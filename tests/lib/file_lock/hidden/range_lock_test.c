@@ -369,7 +369,25 @@ Test(range_lock, a_full_disk_is_refused_only_beside_a_shared_file)
 	cr_assert(shell("chmod 777 a/b"));
 	cr_expect_eq(acquire(0, 1, WRITE), -EHOSTDOWN);
 	cr_expect(strstr(obstacle.why, "quota"));
-	cr_expect_eq(acquire_file("a/b", 0, 1, WRITE), 0);
+	cr_expect_eq(acquire(0, 1, READ), -EHOSTDOWN);
+	cr_expect_eq(acquire_file("a/b/absent", 0, 1, WRITE), -EHOSTDOWN);
+}
+
+Test(range_lock, the_owner_of_a_directory_excludes_others_at_a_full_disk)
+{
+	cr_assert(shell("chmod 777 a/b"));
+	create_error = EDQUOT;
+	cr_assert_eq(acquire_file("a/b", 0, 1, WRITE), 0);
+	cr_expect_not(range_lock_has_lock_file(&locks[0]));
+	cr_expect_eq(acquire_file("a/b", 1, 2, WRITE), -EBUSY);
+	cr_expect(acquire_file("a/b", 1, 1, WRITE) == 0 && release(1), "a holder of the same service");
+	cr_expect(shell("flock -n a/b true"));
+	create_error = 0;
+	cr_expect_eq(acquire_file("a/b", 1, 2, WRITE), -EBUSY);
+	cr_expect_eq(acquire_file("a/b", 1, 2, READ), -EBUSY);
+	cr_expect(release(0));
+	cr_expect_eq(acquire_file("a/b", 1, 2, WRITE), 0);
+	cr_expect(range_lock_has_lock_file(&locks[1]));
 }
 
 Test(range_lock, a_forked_child_neither_keeps_nor_releases_the_lock)
