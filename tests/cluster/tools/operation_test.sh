@@ -16,7 +16,7 @@ for name in apple banana cherry damson; do
 	n=$((n + 1))
 	add_host $name 10.0.0.$n
 done
-{ print_sample docs/admin.md 'small config' && echo 'host_lease_ms = 2000'; } >"$work/conf"
+{ print_sample docs/admin.md 'small config' && echo 'host_lease_ms = 6000'; } >"$work/conf"
 
 give_files() {
 	mkdir -p "$work/$1/etc/default"
