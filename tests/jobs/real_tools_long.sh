@@ -55,15 +55,14 @@ first() { as $ada 1 "$@"; }
 second() { as "$second_user" 2 "$@"; }
 
 # in_layout SECOND-USER UMASK HIDDEN-FILE FUNCTION: runs the function, whose data lies in the directory $tree. The locks
-# must leave only the hidden file, at the top of that tree. A hosting member's pool may also name itself there, and the
-# colleague of that member leaves an empty signpost.
+# must leave only the hidden file, at the top of that tree. A hosting member's pool may also name itself there.
 in_layout() {
 	second_user=$1
 	umask "$2"
 	"$4"
 	umask 022
 	local hidden
-	hidden=$(find "$tree" -name '.paxshm*' ! -path hosted/.paxshm-pool ! \( -path 'hosted/*/.paxshm-shared' -empty \))
+	hidden=$(find "$tree" -name '.paxshm*' ! -path hosted/.paxshm-pool)
 	[ "$hidden" = "$tree/$3" ] || fail "the hidden files are: $hidden"
 }
 

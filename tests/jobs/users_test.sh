@@ -8,7 +8,7 @@ set -u
 . tests/jobs/expect.sh
 . tests/recipes/shown.sh
 [ "$(id -u)" = 0 ] || skip 'the locks of several users (not root)'
-needs 'the locks of several users' ip setpriv git
+needs 'the locks of several users' ip setpriv
 in_namespaces 'the locks of several users' --mount --net --pid --kill-child --mount-proc
 
 ada=61001 bob=61002 physics=61000
@@ -117,18 +117,15 @@ test_owner_opens_the_shared_lock_file_to_a_new_colleague() {
 
 remedy() { sed -n '$s/.*: //p' "$here/data/out"; }
 
-test_no_file_lies_in_a_shared_checkout_and_outsiders_can_copy_it() {
+test_nothing_lies_in_a_shared_checkout_and_outsiders_can_copy_it() {
 	install -d -o $ada -g $physics -m 2775 ada/checkout ada/checkout/empty
 	for path in ada/checkout/file ada/checkout/empty ada/checkout; do
 		hold "${path##*/}" as $ada sh -c 'umask 077 && exec "$@"' sh paxctl lock --file $path
 		is_taken $path as $bob paxctl lock -n --file $path
 		let_go "${path##*/}"
 	done
-	[ "$(hidden_files)" = ./ada/.paxshm-locks ] || fail "the hidden files are: $(hidden_files)"
 	exits 0 as $bob paxctl lock --file ada/checkout/file -- true
-	[ "$(hidden_files)" = './ada/.paxshm-locks ./ada/checkout/.paxshm-shared' ] ||
-		fail "after the colleague's lock, the hidden files are: $(hidden_files)"
-	[ -z "$(find ada/checkout ! -type d)" ] || fail 'the checkout contains a file'
+	[ "$(hidden_files)" = ./ada/.paxshm-locks ] || fail "the hidden files are: $(hidden_files)"
 	exits 0 setpriv --reuid 61003 --regid 61003 --clear-groups tar cf - ada
 }
 
@@ -181,45 +178,43 @@ test_container_in_a_colleagues_directory_is_refused_and_then_excluded() {
 	let_go outside
 }
 
-# The colleague uses the lock file in "ada", which the owner's container cannot see. The locked path is the directory
-# itself, or a file in it.
-owners_container_meets_a_colleague() {
-	install -d -o $ada -g $physics -m 2775 ada/shared && as $ada git init -q ada/shared || exit 1
-	mkdir "$here/bound" && mount --bind ada/shared "$here/bound" || exit 1
-	exits 0 as $ada paxctl lock --file "ada/shared$1" -- true
-	[ -z "$(find ada/shared -name '.paxshm*')" ] || fail "the owner alone has left $(hidden_files)"
-	hold "colleague${1#/}" as $bob sh -c 'umask 077; exec "$@"' sh paxctl lock --file "ada/shared$1"
-	exits 69 as $ada paxctl lock -n --file "$here/bound$1" -- true
-	prints 'container sees only a part'
-	local command
-	command=$(remedy)
-	exits 0 as $ada cp -r ada/shared ada/copy
-	[ -z "$(as $ada git -C ada/shared status --porcelain)" ] || fail 'git sees the signpost'
-	let_go "colleague${1#/}"
-	exits 0 as $ada sh -c "$command"
-	exits 0 as $ada paxctl lock -n --file "$here/bound$1" -- true
-	hold "again${1#/}" as $bob paxctl lock --file "ada/shared$1"
-	is_taken 'the container' as $ada paxctl lock -n --file "$here/bound$1"
-	let_go "again${1#/}"
-}
-
-test_owners_container_is_refused_where_a_colleague_locks_a_file() { owners_container_meets_a_colleague /file; }
-test_owners_container_is_refused_where_a_colleague_locks_the_directory() { owners_container_meets_a_colleague ''; }
-
-test_container_that_locks_a_colleagues_bound_directory_is_refused() {
+# Binds the first user's shared directory, whose shared lock file lies above it.
+bind_shared_directory() {
 	install -d -o $ada -g $physics -m 2775 ada/shared
 	mkdir "$here/bound" && mount --bind ada/shared "$here/bound" || exit 1
-	hold outside-directory as $ada paxctl lock --file ada/shared
-	exits 69 as $bob paxctl lock -n --file "$here/bound" -- true
-	prints 'container sees only a part'
-	let_go outside-directory
+	exits 0 as $ada paxctl lock --file ada/shared/file -- true
 }
 
-test_a_colleague_leaves_an_empty_locked_directory_empty() {
-	install -d -o $ada -g $physics -m 2775 ada/shared
-	exits 0 as $ada paxctl lock --file ada/shared -- true
-	exits 0 as $bob paxctl lock --file ada/shared -- true
-	[ -z "$(ls -A ada/shared)" ] || fail "the hidden files are: $(hidden_files)"
+# container_is_refused USER PATH: the path begins below the bound directory.
+container_is_refused() {
+	exits 69 as "$1" paxctl lock -n --file "$here/bound$2" -- true
+	prints 'container sees only a part'
+}
+
+test_owners_container_is_refused_only_at_a_colleagues_file() {
+	bind_shared_directory
+	as $bob sh -c 'umask 002; touch ada/shared/file; mkdir ada/shared/bob'
+	container_is_refused $ada /file
+	container_is_refused $ada /bob/absent
+	exits 0 as $ada paxctl lock -n --file "$here/bound/absent" -- true
+}
+
+test_container_is_refused_in_a_colleagues_bound_directory_at_any_path() {
+	bind_shared_directory
+	as $bob sh -c 'umask 002; mkdir ada/shared/bob ada/shared/served; touch ada/shared/served/.paxshm-locks'
+	container_is_refused $bob ''
+	container_is_refused $bob /bob/file
+	exits 0 as $bob paxctl lock -n --file "$here/bound/served/file" -- true
+	container_is_refused $bob /file
+}
+
+test_remedy_of_a_container_lets_a_writer_outside_exclude_it() {
+	bind_shared_directory
+	container_is_refused $bob /file
+	exits 0 as $bob sh -c "umask 077; $(remedy)"
+	hold outside-writer as $ada paxctl lock --file ada/shared/file
+	is_taken 'a reader in the container' as $bob paxctl lock -n --shared --file "$here/bound/file"
+	let_go outside-writer
 }
 
 test_only_the_owner_locks_a_directory_at_a_full_quota() {

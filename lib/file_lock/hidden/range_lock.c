@@ -18,12 +18,13 @@
 #include "lib/file/path.h"
 #include "lib/file_lock/hidden/directory_hold.h"
 #include "lib/file_lock/hidden/pool_file.h"
-#include "lib/file_lock/hidden/signpost.h"
 
 #define PASSES_MAX 4
 
 #define WHEN_IDLE "when the jobs that lock files here have ended"
 #define FOR_READERS "; if nobody changes the file, run this under paxctl job --private; otherwise"
+/* A writer outside the container, whom a higher file serves, must be able to write this one too. */
+#define TOUCH_FOR_ALL "sh -c 'umask 0; touch \"$0\"'"
 #define NO_ROOM "the file system or your quota has no room for a hidden file that excludes others; free some space"
 
 /* One pass down the path. */
@@ -39,7 +40,6 @@ struct descent {
 
 	size_t served;    /* the highest directory whose shared lock file serves this holder; 0: none */
 	size_t closed;    /* the lowest whose file does not; 0: none */
-	size_t lowest;    /* the lowest whose file this holder has taken; 0: none */
 	bool had_no_room; /* for a new shared lock file */
 };
 
@@ -112,7 +112,6 @@ static int take_existing(struct descent *d, size_t directory)
 
 	if (h) {
 		keep(d->lock, h);
-		d->lowest = directory;
 		if (!lock_file_serves(h))
 			d->closed = directory;
 		else if (!d->served)
@@ -179,6 +178,17 @@ static int create_in(struct descent *d, size_t directory)
 	return hidden_file_is_out_of_reach(rc) ? 0 : rc;
 }
 
+/* Returns whether the locked file is itself a directory, in which other users can write. */
+static bool locks_shared_directory(const struct descent *d)
+{
+	const struct tree *t = &d->tree;
+	bool is_directory = d->end != t->end;
+
+	if (!is_directory || tree_is_private(t))
+		return false;
+	return writers_include_others(writers_of(t->path, &d->of_file, t->mount.kind, t->user));
+}
+
 /* Creates a shared lock file in the highest directory that allows it, above any that serves this holder already. A
  * locked directory gets one inside only as a last resort. Returns as create_in(). */
 static int create_highest(struct descent *d)
@@ -192,18 +202,21 @@ static int create_highest(struct descent *d)
 		if (rc)
 			return rc;
 	}
-	if (!d->served && tree_locks_shared_directory(t, &d->of_file))
+	if (!d->served && locks_shared_directory(d))
 		return create_in(d, t->end);
 	return 0;
 }
 
 /* Returns whether this holder should create a shared lock file. A file in a checkout may be deleted with it, so on a
  * shared path the holder wants one at the top, even if a lower one serves it. A lone user does not, because that would
- * slow down all of that user's other locks. */
+ * slow down all of that user's other locks. Nor does a container that would be refused without the lower file, because
+ * the new one would admit it to paths that have none. */
 static bool wants_new_file(const struct descent *d)
 {
 	if (!d->served)
 		return true;
+	if (tree_may_hide_lock_file_of(&d->tree, &d->of_file))
+		return false;
 	return d->tree.top && d->served > d->tree.top && is_shared_path(d);
 }
 
@@ -231,19 +244,6 @@ static size_t find_unaware_owner(const struct descent *d)
 	return pool_file_find_owners(&d->tree);
 }
 
-/* Returns the directory in which a container needs a shared lock file, because others may have theirs above its mount,
- * or 0. */
-static size_t find_unseen_parent(const struct descent *d)
-{
-	const struct tree *t = &d->tree;
-
-	if (tree_may_hide_lock_file(t))
-		return t->first;
-	if (tree_may_hide_lock_file_of_directory(t, &d->of_file))
-		return t->end;
-	return signpost_find(t, &d->of_file);
-}
-
 /* Refuses to create the first shared lock file of a path if others may hold the file without byte-range locks, or with
  * locks in a directory that this process cannot see. Their present holders would not notice the new file. */
 static int check_unseen_holders(const struct descent *d)
@@ -262,15 +262,15 @@ static int check_unseen_holders(const struct descent *d)
 			   can_create ? "run once" : "ask that user to run once");
 		return refuse(d, problem, "touch", directory);
 	}
-	directory = find_unseen_parent(d);
-	if (directory) {
-		bool can_create = access(tree_directory(t, directory, (char[HIDDEN_PATH_BYTES]){}), W_OK) == 0;
+	if (tree_may_hide_lock_file_of(t, &d->of_file)) {
+		char bound[HIDDEN_PATH_BYTES];
+		bool can_create = access(tree_directory(t, t->first, bound), W_OK) == 0;
 
 		print_into(problem, sizeof(problem),
 			   "this container sees only a part of the file system, so other jobs do not exclude it "
 			   "yet%s " WHEN_IDLE ", %s",
 			   for_readers, can_create ? "run once" : "let somebody who can write that directory run once");
-		return refuse(d, problem, "touch", directory);
+		return refuse(d, problem, TOUCH_FOR_ALL, t->first);
 	}
 	return 0;
 }
@@ -308,9 +308,11 @@ static bool can_change_file(const struct descent *d)
  * files there. Somebody else may have created that file meanwhile, so the owner looks again. */
 static int go_on_without_room(struct descent *d)
 {
+	bool is_own_directory = S_ISDIR(d->of_file.st_mode) && d->of_file.st_uid == d->tree.user;
 	struct range_hold *h;
 
-	if (!S_ISDIR(d->of_file.st_mode) || d->of_file.st_uid != d->tree.user)
+	if (!is_own_directory ||
+	    d->request->service.kind == SERVICE_JOB) /* Nothing else excludes the user's other jobs. */
 		return -ENOSPC;
 	int rc = directory_hold_take(d->request, &h);
 
@@ -364,10 +366,13 @@ static void watch_forks(void)
 
 /* ---- all steps ---- */
 
-static int add_lock_file(struct descent *d)
+static int descend(struct descent *d)
 {
-	bool has_found_no_file = !d->lowest && !d->closed;
-	int rc = 0;
+	int rc = take_all_existing(d);
+
+	if (rc || d->request->only_tests || !wants_new_file(d))
+		return rc;
+	bool has_found_no_file = !d->lock->holds && !d->closed;
 
 	if (has_found_no_file)
 		rc = check_unseen_holders(d);
@@ -378,20 +383,7 @@ static int add_lock_file(struct descent *d)
 	return check_unserved(d);
 }
 
-static int descend(struct descent *d)
-{
-	int rc = take_all_existing(d);
-
-	if (rc || d->request->only_tests)
-		return rc;
-	if (wants_new_file(d))
-		rc = add_lock_file(d);
-	if (rc == 0 && d->lowest && signpost_leave(&d->tree, &d->of_file, d->lowest))
-		return -EAGAIN;
-	return rc;
-}
-
-/* Returns -EAGAIN if a hidden file has appeared. */
+/* Returns -EAGAIN if a shared lock file has appeared. */
 static int take_all(const struct range_request *request, struct range_lock *lock, struct range_obstacle *obstacle)
 {
 	static pthread_once_t once = PTHREAD_ONCE_INIT;

@@ -30,39 +30,42 @@ bool tree_is_private(const struct tree *t)
 	return t->seal && t->seal_owner == t->user;
 }
 
-bool tree_locks_shared_directory(const struct tree *t, const struct stat *of_file)
+/* Root's directories are those of the system and of groups, and are usually the top of their tree. */
+static bool is_of_colleague(const struct tree *t, const struct stat *st)
 {
-	bool is_root_directory = !t->path[1];
-
-	if (!S_ISDIR(of_file->st_mode) || is_root_directory || tree_is_private(t))
-		return false;
-	return writers_include_others(writers_of(t->path, of_file, t->mount.kind, t->user));
+	return st->st_uid != 0 && st->st_uid != t->user && !tree_is_public(st);
 }
 
-/* The directories of a system and of groups are root's. They are usually the top of their tree. */
-static bool is_of_ordinary_user(const struct stat *directory)
+static bool begins_at_bound_directory(const struct tree *t)
 {
-	return directory->st_uid != 0 && !tree_is_public(directory);
+	return t->mount.is_part && t->first == t->mount.point_len && t->first < t->end;
 }
 
-/* A user who owns a directory on the path is exempt, unless that user shares the path with others and can create no
- * shared lock file on it. */
+/* A lone user's container looks the same whether or not a colleague has a shared lock file above it. So a user who owns
+ * a directory on the path is exempt, unless the path shows that a colleague works there. */
 bool tree_may_hide_lock_file(const struct tree *t)
 {
-	bool is_bound = t->mount.is_part && t->first == t->mount.point_len && t->first < t->end;
-
-	if (!is_bound || !is_of_ordinary_user(&t->of_first))
+	if (!begins_at_bound_directory(t) || t->of_first.st_uid == 0 || tree_is_public(&t->of_first))
 		return false;
 	if (!t->has_own_directory)
 		return true;
-	return !t->top && t->has_shared_directory && !tree_is_private(t);
+	if (tree_is_private(t))
+		return false;
+	if (!t->top)
+		return t->has_shared_directory;
+	return is_of_colleague(t, &t->of_top) || is_of_colleague(t, &t->of_last);
 }
 
-bool tree_may_hide_lock_file_of_directory(const struct tree *t, const struct stat *of_file)
+bool tree_may_hide_lock_file_of(const struct tree *t, const struct stat *of_file)
 {
-	bool is_bound = t->mount.is_part && S_ISDIR(of_file->st_mode) && !t->path[t->mount.point_len];
+	bool is_file_itself_bound = t->mount.is_part && S_ISDIR(of_file->st_mode) && !t->path[t->mount.point_len];
+	bool is_in_own_bound_directory = begins_at_bound_directory(t) && t->of_first.st_uid == t->user && t->user != 0;
 
-	return is_bound && is_of_ordinary_user(of_file) && of_file->st_uid != t->user;
+	if (tree_may_hide_lock_file(t))
+		return true;
+	if (!is_of_colleague(t, of_file) || tree_is_private(t))
+		return false;
+	return is_file_itself_bound || is_in_own_bound_directory;
 }
 
 char *tree_directory(const struct tree *t, size_t directory, char ret[HIDDEN_PATH_BYTES])
@@ -156,23 +159,6 @@ static bool would_be_better_top(const struct tree *t, struct writers writers)
 	return top_is_roots_alone && writers_include_others(writers) && !tree_is_private(t);
 }
 
-/* Returns whether this user can write the directory at hand, and asks the kernel only if the top does not tell. */
-static bool can_write(const struct tree *t, const char *directory)
-{
-	return t->top && (t->top == t->end || access(directory, W_OK) == 0);
-}
-
-static void note_other_users(struct tree *t, const char *directory, const struct stat *st, struct writers writers)
-{
-	if (st->st_uid != t->user)
-		t->foreign = t->end;
-	if (!writers_include_others(writers))
-		return;
-	t->has_shared_directory = true;
-	if (!t->shared && can_write(t, directory))
-		t->shared = t->end;
-}
-
 static int add_directory(struct tree *t, const char *directory, const struct stat *st)
 {
 	if (!t->seal && seals(t, directory, st)) {
@@ -194,8 +180,7 @@ static int add_directory(struct tree *t, const char *directory, const struct sta
 	if (t->end == t->first)
 		t->of_first = *st;
 	t->of_last = *st;
-	if (!tree_is_public(st))
-		note_other_users(t, directory, st, writers);
+	t->has_shared_directory |= writers_include_others(writers) && !tree_is_public(st);
 	t->has_own_directory |= st->st_uid == t->user;
 	return 0;
 }

@@ -6,7 +6,7 @@
  * The directories begin at the mount point, but the root directory does not count. On a shared file system, a public
  * directory such as /scratch counts only for its own entries, so that not all users of a cluster depend on one file.
  *
- * Used by: pool_file.c, range_lock.c, lock_file.c and signpost.c.
+ * Used by: pool_file.c, range_lock.c and lock_file.c.
  */
 #ifndef PAXSHM_LIB_FILE_LOCK_HIDDEN_TREE_H
 #define PAXSHM_LIB_FILE_LOCK_HIDDEN_TREE_H
@@ -29,9 +29,6 @@ struct tree {
 	struct stat of_top;
 	struct stat of_first, of_last; /* zeros if there are no directories */
 
-	size_t shared;  /* the highest that this user and others can write, except public ones; 0: none */
-	size_t foreign; /* the lowest that belongs to another user, except public ones; 0: none */
-
 	size_t seal; /* the highest that only its owner can enter; 0: none */
 	uid_t seal_owner;
 
@@ -51,14 +48,11 @@ bool tree_is_public_top(const struct tree *t, size_t directory);
 /* Returns whether no other user can reach the file. */
 bool tree_is_private(const struct tree *t);
 
-/* Returns whether the locked file, which `of_file` describes, is itself a directory in which other users can write. */
-bool tree_locks_shared_directory(const struct tree *t, const struct stat *of_file);
-
 /* Returns whether the mount binds a part of a tree, above which other users may have their shared lock file. */
 bool tree_may_hide_lock_file(const struct tree *t);
 
-/* The same if the locked file is itself the bound directory. The tree then has no directories. */
-bool tree_may_hide_lock_file_of_directory(const struct tree *t, const struct stat *of_file);
+/* The same, but it also judges by the owner of the locked file. `of_file` is zeros if that is absent. */
+bool tree_may_hide_lock_file_of(const struct tree *t, const struct stat *of_file);
 
 /* Returns `ret`, with the path of a directory. */
 char *tree_directory(const struct tree *t, size_t directory, char ret[HIDDEN_PATH_BYTES]);

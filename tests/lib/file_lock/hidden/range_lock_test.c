@@ -377,6 +377,7 @@ Test(range_lock, the_owner_of_a_directory_excludes_others_at_a_full_disk)
 {
 	cr_assert(shell("chmod 777 a/b"));
 	create_error = EDQUOT;
+	cr_expect_eq(acquire_file("a/b", 0, JOB, WRITE), -EHOSTDOWN);
 	cr_assert_eq(acquire_file("a/b", 0, 1, WRITE), 0);
 	cr_expect_not(range_lock_has_lock_file(&locks[0]));
 	cr_expect_eq(acquire_file("a/b", 1, 2, WRITE), -EBUSY);
