@@ -2,8 +2,8 @@
 /*
  * The listings follow the rule of a single look (output.c): an output is finished if it exists both before and after a
  * search that finds no record. A listing can miss a name that is created or removed during it, so each of these three
- * steps has a listing of its own. For a piece that is known to be done, the first one shows that its output is still
- * there.
+ * steps has a listing of its own. For a piece that is known to be done, the first one suffices: it shows that the
+ * output is still there, and that no new attempt has put a record beside it.
  */
 #define _GNU_SOURCE
 #include "lib/each/each_survey.h"
@@ -123,6 +123,14 @@ static const struct dirent *next_entry(DIR *directory, bool *ret_is_complete)
 	return entry;
 }
 
+/* Returns 0 or -ENOMEM. It ignores an entry that is not a record. */
+static int note_record(struct survey *s, const struct dirent *entry)
+{
+	if (strncmp(entry->d_name, RECORD_PREFIX, strlen(RECORD_PREFIX)) != 0)
+		return 0;
+	return each_map_set(&s->records, strtoull(entry->d_name + strlen(RECORD_PREFIX), nullptr, 16), 1);
+}
+
 static void note_output(struct survey *s, const struct directory *d, const struct dirent *entry, enum sighting as_file)
 {
 	char path[PATH_MAX + NAME_MAX + 2];
@@ -148,8 +156,12 @@ static int list_outputs(struct survey *s, struct directory *d, enum sighting as_
 		d->is_listed = errno == ENOENT;
 		return 0;
 	}
-	for (const struct dirent *entry; rc == 0 && (entry = next_entry(directory, &d->is_listed)); rc = step(s))
+	for (const struct dirent *entry; rc == 0 && (entry = next_entry(directory, &d->is_listed));) {
 		note_output(s, d, entry, as_file);
+		rc = note_record(s, entry);
+		if (rc == 0)
+			rc = step(s);
+	}
 	closedir(directory);
 	return rc;
 }
@@ -174,8 +186,7 @@ static int list_records(struct survey *s, const char *path)
 	if (!directory)
 		return errno == ENOENT ? SEARCHED : UNREADABLE;
 	for (const struct dirent *entry; rc == 0 && (entry = next_entry(directory, &is_complete));) {
-		if (strncmp(entry->d_name, RECORD_PREFIX, strlen(RECORD_PREFIX)) == 0)
-			rc = each_map_set(&s->records, strtoull(entry->d_name + strlen(RECORD_PREFIX), nullptr, 16), 1);
+		rc = note_record(s, entry);
 		if (rc == 0)
 			rc = step(s);
 	}
@@ -273,16 +284,16 @@ static int is_done(struct survey *s, uint32_t piece, bool doubts_absence)
 {
 	uint8_t seen = s->sightings[piece];
 	bool was_seen_twice = seen & FILE_BEFORE && seen & FILE_AFTER;
+	bool is_still_there = seen & FILE_BEFORE && is_known_done(s, piece);
+	bool is_done_unless_recorded = was_seen_twice || is_still_there;
 
-	if (seen & FILE_BEFORE && is_known_done(s, piece))
-		return 1;
-	if (was_seen_twice && !s->records.n_entries && !s->has_unreadable)
+	if (is_done_unless_recorded && !s->records.n_entries && !s->has_unreadable)
 		return 1;
 	char path[PATH_MAX];
 	const struct directory *d = listed_directory(s, each_list_path(s->list, piece, path));
 	paxshm_once *once;
 
-	if (d && was_seen_twice && !may_have_record(s, d, path))
+	if (d && is_done_unless_recorded && !may_have_record(s, d, path))
 		return 1;
 	if (!doubts_absence && seems_absent(d, seen, path))
 		return 0;

@@ -16,7 +16,7 @@
 enum each_survey_kind {
 	SURVEY_ALL,
 	SURVEY_CHECKS_ALL,
-	SURVEY_CHECKS_CHANGES, /* A piece that the plan marks as done stays so if a listing still shows its output. */
+	SURVEY_CHECKS_CHANGES, /* A piece that the plan marks as done stays so if one listing confirms that. */
 };
 
 /* Sets the plan's marks, with the notes as they were last listed. Returns 0, -ENOMEM, or as wait_limit_over(). */

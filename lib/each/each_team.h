@@ -25,7 +25,8 @@ struct each_team_plan {
 	uint64_t id;    /* 0: there is no plan */
 	uint64_t token; /* of the turn in which its oldest marks were made */
 	uint32_t n_undone;
-	uint32_t n_checks; /* So many surveys in a row were made when no piece seemed to be left. */
+	uint16_t n_checks;  /* So many surveys in a row were made when no piece seemed to be left. */
+	uint16_t is_ending; /* The survey has found no piece that its own run could still begin. */
 };
 
 struct each_team {

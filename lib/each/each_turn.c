@@ -57,9 +57,9 @@ static bool is_fresh(const struct paxshm_each *e, struct each_team_plan shared)
 	return shared.token >= e->team.arrival;
 }
 
-/* A check trusts what a fresh plan has found done, if the output is still there. With stamps it does not, because a
- * piece may have changed the input of another. */
-static enum each_survey_kind choose_survey(const struct paxshm_each *e, struct each_team_plan old, uint32_t n_checks)
+/* A check trusts what a fresh plan has found done, if the output is still there and has no record beside it. With
+ * stamps it does not, because a piece may have changed the input of another. */
+static enum each_survey_kind choose_survey(const struct paxshm_each *e, struct each_team_plan old, uint16_t n_checks)
 {
 	if (n_checks == 0)
 		return SURVEY_ALL;
@@ -87,8 +87,17 @@ static int survey(struct paxshm_each *e, enum each_survey_kind kind, struct wait
 	return 0;
 }
 
+/* Returns whether this run has given up all pieces of the plan that are not done. */
+static bool leaves_nothing(const struct paxshm_each *e)
+{
+	for (uint32_t piece = 0; e->plan.n_undone && piece < e->plan.n_pieces; piece++)
+		if (e->plan.marks[piece] != PLAN_DONE && !each_notes_history(&e->notes, piece).is_given_up)
+			return false;
+	return true;
+}
+
 /* Replaces *shared with the result of a new survey. A plan that keeps marks of the old one is only as fresh as that. */
-static int make_plan(struct paxshm_each *e, struct each_team_plan *shared, uint32_t n_checks, struct wait_limit limit)
+static int make_plan(struct paxshm_each *e, struct each_team_plan *shared, uint16_t n_checks, struct wait_limit limit)
 {
 	struct each_team_plan old = *shared;
 	enum each_survey_kind kind = choose_survey(e, old, n_checks);
@@ -101,7 +110,7 @@ static int make_plan(struct paxshm_each *e, struct each_team_plan *shared, uint3
 		rc = give_up_vanishing_pieces(e);
 	if (rc < 0)
 		return rc;
-	*shared = (struct each_team_plan){ e->plan.id, token, e->plan.n_undone, n_checks };
+	*shared = (struct each_team_plan){ e->plan.id, token, e->plan.n_undone, n_checks, leaves_nothing(e) };
 	rc = each_plan_write(&e->plan, &e->notes);
 	if (rc == 0)
 		rc = each_team_publish(&e->team, *shared, old);
@@ -129,15 +138,11 @@ static int get_plan(struct paxshm_each *e, struct each_team_plan *ret_shared, st
 	return rc < 0 ? rc : 1;
 }
 
-/* Returns whether the plan leaves nothing for this run. */
+/* Returns whether this worker may end by the plan. A plan whose pieces have failed since its survey needs a check,
+ * because inputs and outputs may have changed while they ran. */
 static bool is_final(const struct paxshm_each *e, struct each_team_plan shared)
 {
-	if (!is_fresh(e, shared))
-		return false;
-	for (uint32_t piece = 0; e->plan.n_undone && piece < e->plan.n_pieces; piece++)
-		if (e->plan.marks[piece] != PLAN_DONE && !each_notes_history(&e->notes, piece).is_given_up)
-			return false;
-	return true;
+	return is_fresh(e, shared) && shared.is_ending && leaves_nothing(e);
 }
 
 /* The worker keeps the turn while it pauses, so that only one idle worker watches at a time. */
@@ -163,7 +168,7 @@ int each_turn_use(struct paxshm_each *e, bool only_plans, struct wait_limit limi
 	if (tried == TRY_BUSY && e->list.options.flags & PAXSHM_EACH_LEAVE && !each_team_stays(&e->team))
 		return STEP_ENDS;
 	if (tried == TRY_DONE) { /* No piece seems to be left, which a new survey must confirm. */
-		uint32_t n_checks = is_fresh(e, shared) ? shared.n_checks + 1 : 1;
+		uint16_t n_checks = is_fresh(e, shared) ? (uint16_t)(shared.n_checks + 1) : 1;
 
 		rc = make_plan(e, &shared, n_checks, limit);
 		if (rc < 0)

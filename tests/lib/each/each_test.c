@@ -12,6 +12,7 @@
 
 #include "lib/each/each.h"
 #include "lib/each/each_team.h"
+#include "lib/once/record.h"
 #include "tests/lib/one_session.h"
 
 static char folder[] = "/tmp/paxshm-each-test-XXXXXX";
@@ -168,19 +169,41 @@ Test(each, the_check_notices_that_a_finished_output_has_gone)
 	cr_assert_eq(paxshm_each_close(each), 0);
 }
 
-/* The first worker has seen "7" done, so its check searches no record. The second one arrives before that check. */
+static void fail_to_make_again(const char *output)
+{
+	paxshm_once *failing;
+
+	cr_assert_eq(unlink(output), 0);
+	cr_assert_eq(paxshm_once_begin(session, output, nullptr, nullptr, &failing), 1);
+	cr_assert_eq(close(creat(output, 0600)), 0);
+	cr_assert_eq(paxshm_once_end(failing, 0), 0);
+}
+
+Test(each, the_check_notices_that_a_finished_output_has_become_partial)
+{
+	use_long_list();
+	paxshm_each *each = open_worker(session);
+
+	finish(each, "0");
+	fail_to_make_again("out/7");
+	finish(each, "1");
+	take(each, "7");
+	cr_assert_eq(paxshm_each_close(each), 0);
+}
+
+/* The first worker has seen "7" done, so its check misses a record that is left only as a copy. The second one arrives
+ * before that check. */
 Test(each, a_check_that_trusts_an_earlier_survey_does_not_serve_a_later_worker)
 {
 	use_long_list();
 	paxshm_each *first = open_worker(session), *second = open_worker(session);
-	paxshm_once *failing;
+	char record[64];
 
 	finish(first, "0");
 	finish(first, "1");
-	cr_assert_eq(unlink("out/7"), 0);
-	cr_assert_eq(paxshm_once_begin(session, "out/7", nullptr, nullptr, &failing), 1);
-	cr_assert_eq(close(creat("out/7", 0600)), 0);
-	cr_assert_eq(paxshm_once_end(failing, 0), 0);
+	fail_to_make_again("out/7");
+	snprintf(record, sizeof(record), "out/" RECORD_NAME, record_hash("7"));
+	cr_assert_eq(unlink(record), 0);
 	cr_assert_eq(paxshm_each_prepare(second), 1);
 	cr_assert_eq(paxshm_each_next(first, 0, &piece), 0);
 	take(second, "7");
