@@ -59,6 +59,36 @@ void inputs_release(struct inputs *in)
 	for (unsigned i = 0; i < in->n_paths; i++)
 		free(in->paths[i]);
 	free(in->paths);
+	free(in->unfinished);
+}
+
+/* ---- directories ---- */
+
+static int visit_unless_hidden(FTS *walk, FTSENT *entry, inputs_visitor *visit, void *context)
+{
+	if (entry->fts_info == FTS_DP)
+		return 0;
+	if (entry->fts_level > 0 && strncmp(entry->fts_name, HIDDEN_PREFIX, strlen(HIDDEN_PREFIX)) == 0)
+		return fts_set(walk, entry, FTS_SKIP);
+	if (entry->fts_info == FTS_DNR || entry->fts_info == FTS_ERR)
+		return -entry->fts_errno;
+	return visit(entry->fts_path, context);
+}
+
+/* Links are followed, because a directory of inputs often consists of them. */
+int inputs_walk(const char *path, inputs_visitor *visit, void *context)
+{
+	FTS *walk = fts_open((char *[]){ (char *)path, NULL }, FTS_LOGICAL | FTS_NOCHDIR, NULL);
+	int rc = 0;
+
+	if (!walk)
+		return -errno;
+	for (FTSENT *entry; rc == 0 && (entry = fts_read(walk));)
+		rc = visit_unless_hidden(walk, entry, visit, context);
+	if (rc == 0) /* fts_read() has cleared errno if it has reached the end. */
+		rc = -errno;
+	fts_close(walk);
+	return rc;
 }
 
 /* ---- the stamp ---- */
@@ -78,41 +108,31 @@ static uint64_t hash_entry(struct inputs *in, const char *name, const struct sta
 	return hash_mix(hash ^ (uint64_t)entry->st_mtim.tv_nsec);
 }
 
-/* Adds an entry of a walk whose names begin at `name_at`. Its attributes are fetched anew, because those of the walk
- * may come from the client's cache. For a directory, that also renews the cached listing. */
-static int add_entry(struct inputs *in, FTS *walk, FTSENT *entry, size_t name_at, uint64_t *sum)
-{
-	struct stat now = { 0 };
+struct directory_sum {
+	struct inputs *in;
+	size_t name_at; /* The names in the stamp begin at this byte of an entry's path. */
+	uint64_t *sum;
+};
 
-	if (entry->fts_info == FTS_DP)
-		return 0;
-	if (entry->fts_level > 0 && strncmp(entry->fts_name, HIDDEN_PREFIX, strlen(HIDDEN_PREFIX)) == 0)
-		return fts_set(walk, entry, FTS_SKIP);
-	if (entry->fts_info == FTS_DNR || entry->fts_info == FTS_ERR)
-		return -entry->fts_errno;
-	int rc = path_still_exists(entry->fts_path, 0, &now);
+/* The entry's attributes are fetched anew, because those of the walk may come from the client's cache. For a directory,
+ * that also renews the cached listing. */
+static int add_entry(const char *path, void *context)
+{
+	const struct directory_sum *d = context;
+	struct stat now = { 0 };
+	int rc = path_still_exists(path, 0, &now);
 
 	if (rc < 0 && rc != -ELOOP) /* A link that leads nowhere counts with its name. */
 		return rc;
-	*sum += hash_entry(in, entry->fts_path + name_at, &now);
+	*d->sum += hash_entry(d->in, path + d->name_at, &now);
 	return 0;
 }
 
-/* Links are followed, because a directory of inputs often consists of them. */
-static int add_directory(struct inputs *in, char *path, uint64_t *sum)
+static int add_directory(struct inputs *in, const char *path, uint64_t *sum)
 {
-	FTS *walk = fts_open((char *[]){ path, NULL }, FTS_LOGICAL | FTS_NOCHDIR, NULL);
-	size_t name_at = (size_t)(basename(path) - path);
-	int rc = 0;
+	struct directory_sum d = { .in = in, .name_at = (size_t)(basename(path) - path), .sum = sum };
 
-	if (!walk)
-		return -errno;
-	for (FTSENT *entry; rc == 0 && (entry = fts_read(walk));)
-		rc = add_entry(in, walk, entry, name_at, sum);
-	if (rc == 0) /* fts_read() has cleared errno if it has reached the end. */
-		rc = -errno;
-	fts_close(walk);
-	return rc;
+	return inputs_walk(path, add_entry, &d);
 }
 
 static bool is_within(const char *path, const char *directory)

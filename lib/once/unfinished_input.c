@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "lib/once/unfinished_input.h"
 
+#include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "lib/file/file_key.h"
@@ -49,34 +51,70 @@ static int check_file(paxshm_session *s, const char *file)
 	return is_made_around_caller(s, file) ? 0 : ONCE_UNFINISHED_INPUT;
 }
 
-/* The path is resolved anew, because an NFS client knows that no record exists only as of its last refresh. A link that
- * unfinished work has made has a record of its own. */
-static int check_input(paxshm_session *s, const char *input)
+/* The target is resolved anew, because it may lie outside the input. A link that unfinished work has made has a record
+ * of its own. */
+static int check_link(paxshm_session *s, const char *path)
 {
 	char target[PATH_MAX];
 	struct output link;
-	struct stat own;
-	int rc = path_resolve_now(input, target);
+	int rc = path_resolve_now(path, target);
 
+	if (rc == -ELOOP || rc == -ENOTDIR) /* A directory may contain a link that leads nowhere. */
+		return 0;
 	if (rc == 0)
 		rc = check_file(s, target);
-	if (rc < 0)
-		return rc;
-	if (lstat(input, &own) < 0 || !S_ISLNK(own.st_mode))
-		return 0;
-	rc = output_resolve(&link, input);
+	if (rc == 0)
+		rc = output_resolve(&link, path);
 	if (rc < 0)
 		return rc;
 	return check_file(s, link.path);
 }
 
+static int check_path(paxshm_session *s, const char *path)
+{
+	char resolved[PATH_MAX];
+	struct stat own;
+
+	if (lstat(path, &own) == 0 && S_ISLNK(own.st_mode))
+		return check_link(s, path);
+	int rc = path_resolve(path, resolved);
+
+	if (rc < 0)
+		return rc;
+	return check_file(s, resolved);
+}
+
+struct check {
+	struct inputs *in;
+	paxshm_session *s;
+};
+
+static int check_entry(const char *path, void *context)
+{
+	const struct check *c = context;
+	int rc = check_path(c->s, path);
+
+	if (rc == ONCE_UNFINISHED_INPUT)
+		c->in->unfinished = strdup(path);
+	return rc;
+}
+
+/* Each input is resolved anew, because an NFS client knows that no record exists only as of its last refresh. The walk
+ * for the stamp has just refreshed the directories below it. */
 int unfinished_input_check(struct inputs *in, paxshm_session *s)
 {
-	for (unsigned i = 0; i < in->n_paths; i++) {
-		int rc = check_input(s, in->paths[i]);
+	struct check c = { .in = in, .s = s };
+	char resolved[PATH_MAX];
 
+	free(in->unfinished);
+	in->unfinished = nullptr;
+	for (unsigned i = 0; i < in->n_paths; i++) {
+		int rc = path_resolve_now(in->paths[i], resolved);
+
+		if (rc == 0)
+			rc = inputs_walk(in->paths[i], check_entry, &c);
 		if (rc < 0) {
-			in->culprit = in->paths[i];
+			in->culprit = in->unfinished ? in->unfinished : in->paths[i];
 			return rc;
 		}
 	}

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* unfinished_input: refuses an input that is the output of an unfinished attempt, unless the caller is a part of it. */
+/* unfinished_input: refuses an input that is or contains the output of an unfinished attempt, unless the caller is a
+ * part of that attempt. */
 #ifndef PAXSHM_LIB_ONCE_UNFINISHED_INPUT_H
 #define PAXSHM_LIB_ONCE_UNFINISHED_INPUT_H
 
