@@ -1,7 +1,29 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* each_ending: the calls that end the attempt at a piece, and how each ending counts in the run. */
+#define _GNU_SOURCE
+#include <string.h>
+
+#include "lib/base/print.h"
 #include "lib/each/each_worker.h"
 #include "lib/strerror.h"
+
+/* Work that has misnamed its output looks exactly like work that needs a marker, so the piece must not fail. Instead
+ * the worker reports its first marker, unless the output's name or the command `true` shows that one was meant. */
+static void warn_of_marker(const struct paxshm_each *e)
+{
+	char output[PATH_MAX];
+
+	if (!once_has_made_marker(e->current.once) || e->list.mode == ONCE_ACCEPT)
+		return;
+	if (strcasestr(each_list_output(&e->list, e->current.piece, output), "done"))
+		return;
+	if (atom_add_seq_cst(&e->tally->n_markers, 1u) > 0)
+		return;
+	print_error(
+		"paxshm: %s: warning: the work has not created this output, so it is now an empty marker, and others "
+		"may follow. If the work should create them, remove the empty outputs, and add --clean\n",
+		output);
+}
 
 /* The note counts an attempt when it begins, so a killed one needs no change there, and a cancelled one is taken
  * off. */
@@ -10,6 +32,7 @@ int paxshm_each_record(paxshm_each *each, uint32_t ending)
 	each->has_piece = false;
 	if (ending == PAXSHM_PIECE_DONE) {
 		atom_store_relaxed(&each->tally->failures_in_row, 0u);
+		warn_of_marker(each);
 		each_notes_remove(&each->notes, each->current.piece);
 		return 0;
 	}

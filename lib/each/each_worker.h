@@ -19,7 +19,7 @@ enum step { STEP_ENDS, STEP_HAS_PIECE, STEP_GOES_ON };
 
 /* A worker and its helpers have this in shared memory. All fields are atomic. */
 struct tally {
-	uint32_t n_begun, n_failed, failures_in_row;
+	uint32_t n_begun, n_failed, failures_in_row, n_markers;
 	int32_t stop; /* All stop with this error, unless it is 0. */
 };
 

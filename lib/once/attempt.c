@@ -307,6 +307,7 @@ static int succeed(struct attempt *a)
 			fail(a);
 		return rc;
 	}
+	a->has_made_marker = !existed;
 	if (existed && (a->has_store || a->has_output))
 		saved_prune(path, a->old);
 	bool had_record = rc > 0;

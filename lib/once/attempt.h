@@ -31,6 +31,7 @@ struct attempt {
 
 	bool is_synced;
 	int sync_error;
+	bool has_made_marker; /* The work has succeeded without creating the output. */
 };
 
 /* Returns as paxshm_once_look(), as of the last time that the output was resolved. */

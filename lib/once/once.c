@@ -327,6 +327,11 @@ int paxshm_once_conclude(paxshm_once *once, enum once_ending ending)
 	return attempt_conclude(&once->attempt, ending);
 }
 
+bool once_has_made_marker(const paxshm_once *once)
+{
+	return once->attempt.has_made_marker;
+}
+
 /* The result of the release is ignored: a lock that is lost after the last check was lost after the work ended. */
 static void release(paxshm_lock_handle **l, bool has_ended)
 {

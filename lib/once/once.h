@@ -92,6 +92,9 @@ void paxshm_once_disown(paxshm_once *once);
 /* As paxshm_once_end_as(), but it keeps the locks and `once`. */
 int once_finish(paxshm_once *once, enum once_ending ending);
 
+/* Returns whether the concluded attempt has created its output as an empty marker. */
+bool once_has_made_marker(const paxshm_once *once);
+
 /* Moves the flags PAXSHM_ONCE_ of `how`, which may be NULL, into *ret_mode. Returns 0, or -EINVAL if the options do not
  * suit once. */
 int once_split_options(const struct paxshm_acquire *how, struct paxshm_acquire *ret_how, enum once_mode *ret_mode);

@@ -221,6 +221,10 @@ test_follows_the_inputs_of_each_piece() {
 	: >runs && touch in/1 && echo changed >in/7
 	status 'a changed input' 0 "${line[@]}"
 	is 'a changed input' runs '7 1'
+	rm made/9
+	status 'a change while the last piece fails' 1 paxctl each --input 'in/{}' list 'made/{}' \
+		-c 'if [ {} = 9 ]; then echo again >in/7; exit 1; fi; cp in/{} made/{}'
+	is 'a change while the last piece fails' made/7 again
 }
 
 # A listing must find a record above the output, and one that is left only in the pool or the home directory.
@@ -234,6 +238,31 @@ test_listings_do_not_trust_unfinished_outputs() {
 		status "records $place" 1 paxctl each list 'made/{}'
 		cut -f 2 out >items && is "records $place" items '1 2 3 4 5 6'
 		rm -f made/.paxshm-unfinished-*
+	done
+}
+
+test_refuses_an_input_directory_with_unfinished_output() {
+	seq 3 >list && mkdir links && ln -s ../made/deep/2 links/file && mkdir nested && ln -s ../made nested/directory
+	ln -s nowhere links/dangling && ln -s loop links/loop && ln -s . nested/cycle
+	status 'a failed piece' 1 paxctl each list 'made/deep/{}' -c 'echo half >made/deep/{}; [ {} != 2 ]'
+	for input in made links nested; do
+		paxctl once --input $input $input.sum -- touch $input.sum 2>err && fail "$input was accepted"
+		says "$input" "/$input/.*: the work that makes this input has not finished"
+	done
+	status 'the repaired piece' 0 paxctl each list 'made/deep/{}' -c 'echo whole >made/deep/{}'
+	for input in made links nested; do
+		status "$input, finished" 0 paxctl once --input $input $input.sum -- touch $input.sum
+	done
+}
+
+test_warns_of_a_marker_that_may_hide_a_misnamed_output() {
+	seq 6 >list
+	status 'misnamed outputs' 0 paxctl each -P 2 list 'made/{}.bam' -c 'echo data >made/{}.sam'
+	says 'misnamed outputs' 'made/.\.bam: warning: .*empty marker.*--clean'
+	[ "$(wc -l <err)" = 1 ] || fail "the worker has printed $(cat err)"
+	for output in 'made/{}.bai' 'done/{}' 'made/{}.DONE'; do
+		status "$output" 0 paxctl each list "$output" -c 'touch made/{}.bai'
+		[ ! -s err ] || fail "$output: the worker has printed $(cat err)"
 	done
 }
 
