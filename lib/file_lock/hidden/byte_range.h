@@ -2,7 +2,7 @@
 /*
  * byte_range: the kernel's locks on one shared lock file. A mapping keeps the file open, and with it the locks. Unlike
  * a descriptor, it is not limited by `ulimit -n`, is not inherited by fork(2), and cannot be closed by the program.
- * On an overlay, a mapping refers to the file underneath, and a directory has none, so a descriptor is kept there.
+ * A descriptor is kept instead for a directory, and on an overlay, where a mapping refers to the file underneath.
  *
  * Used by: lock_file.c, directory_hold.c, turn.c and paxctl check.
  */

@@ -305,14 +305,14 @@ static bool can_change_file(const struct descent *d)
 }
 
 /* Of those who find no room for a shared lock file, only the owner of a locked directory may go on, in order to delete
- * files there. Somebody else may have created that file meanwhile, so the owner looks again. */
+ * files there. That needs a pool or a site, which excludes the owner's jobs on other nodes. Somebody else may have
+ * created the shared lock file meanwhile, so the owner looks again. */
 static int go_on_without_room(struct descent *d)
 {
 	bool is_own_directory = S_ISDIR(d->of_file.st_mode) && d->of_file.st_uid == d->tree.user;
 	struct range_hold *h;
 
-	if (!is_own_directory ||
-	    d->request->service.kind == SERVICE_JOB) /* Nothing else excludes the user's other jobs. */
+	if (!is_own_directory || d->request->service.kind == SERVICE_JOB)
 		return -ENOSPC;
 	int rc = directory_hold_take(d->request, &h);
 

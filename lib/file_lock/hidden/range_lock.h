@@ -34,6 +34,7 @@ int range_lock_acquire(const struct range_request *request, struct range_lock *r
 int range_lock_renew(const struct range_request *request, struct range_lock *lock, bool is_valid,
 		     struct range_obstacle *obstacle);
 
+/* Returns false if the holder has found no shared lock file, and could create none. */
 bool range_lock_has_lock_file(const struct range_lock *lock);
 
 /* Returns false if the lock was lost: another service has acquired it exclusively meanwhile. Lustre cannot tell. */
