@@ -93,9 +93,13 @@ static void start(const struct bench *b, struct peer_status *status)
 		peer_unavailable(status, PEER_FAILED, "cannot write mpi_ranks.c: %s", strerror(errno));
 		return;
 	}
-	server_start(&mpicc, "mpicc", "exec mpicc -std=gnu11 -O2 -o mpi_ranks mpi_ranks.c");
-	if (!server_finish(&mpicc, status) && server_said(&mpicc, "mpi.h", line))
+	server_start(&mpicc, "mpicc", "exec mpicc -std=gnu23 -O2 -o mpi_ranks mpi_ranks.c");
+	if (server_finish(&mpicc, status))
+		return;
+	if (server_said(&mpicc, "mpi.h", line))
 		peer_unavailable(status, PEER_MISSING, "mpicc finds no mpi.h (Debian: libopenmpi-dev)");
+	else if (server_said(&mpicc, "-std=gnu23", line))
+		peer_unavailable(status, PEER_MISSING, "the compiler of mpicc lacks C23 (set OMPI_CC to GCC 16)");
 }
 
 /* ---- a cell ---- */
