@@ -184,10 +184,12 @@ static int wait_for_daemon(struct range_obstacle *obstacle)
 	return wait_because(obstacle, SILENT_DAEMON);
 }
 
-/* Returns whether the request can wait until a restarted server's grace period is over. It then demands no holder files
- * yet, because that demand is never cleared. */
-static bool outwaits_grace(const struct range_request *request)
+/* Returns whether the request waits until a restarted server's grace period is over. It then demands no holder files
+ * yet, because that demand is never cleared. The wait gains nothing if the path has holder files anyway. */
+static bool outwaits_grace(const struct lock_site *site, const struct range_request *request)
 {
+	if (site->path_has_holder_files)
+		return false;
 	return request->turn && request->has_time && turn_waited_ns(request->turn) < GRACE_NS;
 }
 
@@ -218,7 +220,8 @@ static int take_with_range(struct range_hold *h, int fd, struct range_obstacle *
 }
 
 /* Takes a holder file instead of byte-range locks, which this mount lacks, or whose daemon is silent. */
-static int take_without_range(struct range_hold *h, int fd, const struct range_request *request, bool is_daemon_silent,
+static int take_without_range(struct range_hold *h, int fd, const struct lock_site *site,
+			      const struct range_request *request, bool is_daemon_silent,
 			      struct range_obstacle *obstacle)
 {
 	struct holder_records found;
@@ -229,7 +232,7 @@ static int take_without_range(struct range_hold *h, int fd, const struct range_r
 
 	if (rc)
 		return rc;
-	if (is_daemon_silent && !found.needs_holder_files && outwaits_grace(request))
+	if (is_daemon_silent && !found.needs_holder_files && outwaits_grace(site, request))
 		return wait_for_daemon(obstacle);
 	rc = announce(h, fd, false, &found);
 	if (rc)
@@ -245,7 +248,8 @@ static int take_without_range(struct range_hold *h, int fd, const struct range_r
 	return hidden_file_advise(obstacle->why, "rm", h->path);
 }
 
-static int take(struct range_hold *h, int fd, const struct range_request *request, struct range_obstacle *obstacle)
+static int take(struct range_hold *h, int fd, const struct lock_site *site, const struct range_request *request,
+		struct range_obstacle *obstacle)
 {
 	int rc = byte_range_lock(&h->range, fd);
 
@@ -258,7 +262,7 @@ static int take(struct range_hold *h, int fd, const struct range_request *reques
 	if (rc == 0)
 		return take_with_range(h, fd, obstacle);
 	if (rc == -ENOLCK || rc == -ETIMEDOUT)
-		return take_without_range(h, fd, request, rc == -ETIMEDOUT, obstacle);
+		return take_without_range(h, fd, site, request, rc == -ETIMEDOUT, obstacle);
 	return rc;
 }
 
@@ -341,7 +345,7 @@ int lock_file_take(const struct lock_site *site, const struct range_request *req
 		*h = (struct range_hold){ .range = range_of(site, request), .process = getpid() };
 		h->range.is_read_only = is_read_only;
 		memcpy(h->path, path, strlen(path) + 1);
-		rc = take(h, fd, request, obstacle);
+		rc = take(h, fd, site, request, obstacle);
 	}
 	close(fd);
 	*ret = h;

@@ -47,9 +47,10 @@ struct range_hold {
 /* Where a hold is taken. */
 struct lock_site {
 	const struct tree *tree;
-	size_t directory;       /* of the shared lock file */
-	struct writers writers; /* to whom that is opened first, if it is this user's */
-	uint64_t file;          /* the hash by which it knows the locked file */
+	size_t directory;           /* of the shared lock file */
+	struct writers writers;     /* to whom that is opened first, if it is this user's */
+	uint64_t file;              /* the hash by which it knows the locked file */
+	bool path_has_holder_files; /* a higher shared lock file needs them already */
 };
 
 /* Returns as range_lock_acquire(), or -ENOENT, -EACCES or -ENXIO if the shared lock file is absent, unreadable or not a

@@ -84,6 +84,14 @@ static void keep(struct range_lock *lock, struct range_hold *h)
 	lock->stamp += h->stamp;
 }
 
+static bool needs_holder_files(const struct range_lock *lock)
+{
+	for (const struct range_hold *h = lock->holds; h; h = h->next)
+		if (h->needs_holder_file)
+			return true;
+	return false;
+}
+
 /* Takes a second hold, by the inode, for a file with several hard links. Its paths have nothing else in common. */
 static int take_inode(struct descent *d, struct lock_site site)
 {
@@ -105,7 +113,8 @@ static int take_existing(struct descent *d, size_t directory)
 	struct lock_site site = { .tree = &d->tree,
 				  .directory = directory,
 				  .writers = tree_writers_of_lock_file(&d->tree, directory, d->writers),
-				  .file = hash_bytes(0, below, strlen(below)) };
+				  .file = hash_bytes(0, below, strlen(below)),
+				  .path_has_holder_files = needs_holder_files(d->lock) };
 	char path[HIDDEN_PATH_BYTES];
 	struct range_hold *h;
 	int rc = lock_file_take(&site, d->request, &h, d->obstacle);

@@ -528,3 +528,17 @@ Test(range_lock, a_lock_daemon_that_falls_silent_is_given_up, .timeout = 60)
 	cr_expect(obstacle.may_last && strstr(obstacle.why, "lock daemon"));
 	cr_expect_eq(n_calls, 1);
 }
+
+Test(range_lock, a_path_with_holder_files_waits_for_no_second_grace_period, .timeout = 60)
+{
+	mount_as("nfs s:/ rw");
+	daemon_is_silent = true;
+	stamp_of_turn(1, WRITE); /* It cannot wait, and so demands holder files at once. */
+	cr_assert(shell("touch a/.paxshm-locks"));
+	struct range_request waits = {
+		below_top("a/b/f"), { SERVICE_POOL, 2, 0, "" }, .turn = &(struct turn){ 0 }, .has_time = true
+	};
+
+	cr_expect_eq(range_lock_acquire(&waits, &locks[0], &obstacle), 0);
+	cr_expect_eq(acquire(1, 1, WRITE), -EBUSY);
+}
