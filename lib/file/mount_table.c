@@ -36,6 +36,7 @@ static bool parse(char *line, struct mount_entry *m)
 	m->root = take_field(&line);
 	m->point = take_field(&line);
 	m->options = take_field(&line);
+	m->is_shared = line && strstr(line, "shared:");
 	m->type = take_field(&rest);
 	m->source = take_field(&rest);
 	m->super_options = take_field(&rest);

@@ -51,6 +51,15 @@ static bool has_locks(const struct mount_entry *e, enum mount_kind kind)
 	return kind != MOUNT_OTHER;
 }
 
+/* NFS always shows "/" as the root, and appends a bound subdirectory to the source, where it looks like an export. But
+ * systemd makes a node's own mounts shared, and those of a container are slaves or private. */
+static bool may_be_part(const struct mount_entry *e, enum mount_kind kind)
+{
+	if (kind == MOUNT_NFS3 || kind == MOUNT_NFS4)
+		return !e->is_shared;
+	return strcmp(e->root, "/") != 0;
+}
+
 /* Hashes name by name, so that it does not matter where one part of a path ends and the next begins. */
 static uint64_t hash_names(uint64_t hash, const char *path, size_t len)
 {
@@ -98,7 +107,7 @@ static struct mount describe(const struct mount_entry *e)
 
 	return (struct mount){ .kind = kind,
 			       .has_locks = has_locks(e, kind),
-			       .is_part = strcmp(e->root, "/") != 0,
+			       .is_part = may_be_part(e, kind),
 			       .is_overlay = !strcmp(e->type, "overlay"),
 			       .is_automount = !strcmp(e->type, "autofs"),
 			       .point_len = point_len_of(e),
