@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Compiles every C sample of docs/c.md and of the manual's section 3, with warnings as errors, and runs the counter of
-# paxshm_value(3). A sample without main() becomes the body of one.
+# Compiles every C sample of docs/c.md and of the manual's section 3, with warnings as errors, and runs the examples of
+# paxshm_value(3) and paxshm_fd(3). A sample without main() becomes the body of one.
 # shellcheck disable=SC2016,SC2086
 . tests/common.sh
 make_work
@@ -11,22 +11,16 @@ cd "$work" || exit 1
 cat >context.h <<'END'
 extern paxshm_session *s;
 extern char key[];
-void fill(const char *), connect_to(const char *), work_on(int64_t);
-void mark_table_stale(void), mark_table_current(void), read_input_and_table(void);
-void read_table(void), solve(void);
-void repair_catalogue(uint64_t), update_catalogue(uint64_t), work_and_release(paxshm_lock_handle *, int);
-int table_is_current(void), build_table(int);
+void fill(const char *), connect_to(const char *), read_table(void);
+void repair_catalogue(uint64_t), update_catalogue(uint64_t);
 END
 {
 	printf '#include <%s.h>\n' err errno paxshm stdio string && cat context.h
 	echo 'void check(int, const char *);'
 } >guide.h
 {
-	printf '#include <%s.h>\n' err errno fcntl inttypes paxshm poll stdio stdlib string sys/stat sys/wait time unistd
-	cat context.h - <<-'END'
-		extern paxshm_lock_handle *blocks[];
-		extern int rc, n;
-	END
+	printf '#include <%s.h>\n' paxshm && cat context.h
+	echo 'extern int rc;'
 } >manual.h
 
 awk '/^```$/ { file = "" } file { print >file } /^```c$/ { file = "guide-" ++n ".sample" }' "$top/docs/c.md"
@@ -54,17 +48,21 @@ for sample in *.sample; do
 	$compiler -O2 -Wall -Wextra -Wpedantic -Werror -I"$top/lib" -c $source || fail "$sample does not compile"
 done
 
-cat >task.c <<'END'
-#include "manual.h"
-paxshm_session *s;
-__attribute__((constructor)) static void begin(void) { if (paxshm_open(&s, NULL) < 0) abort(); }
-void work_on(int64_t piece) { printf("%" PRId64 "\n", piece); }
-END
-${CC:-cc} -I"$top/lib" task.c manual-paxshm_value.3-1.o "$BUILD/libpaxshm.a" -pthread -o task || exit 1
+for example in numbers blocks; do
+	${CC:-cc} -Wall -Wextra -Wpedantic -Werror -I"$top/lib" "$top/docs/examples/$example.c" "$BUILD/libpaxshm.a" -pthread -o $example ||
+		exit 1
+done
 "$BUILD/paxcluster" run -- sh -ec 'unset SLURM_ARRAY_JOB_ID; export PAXSHM_SOCKET=$PAXSHM_SOCKET_1
-	for array in 7 7 8; do SLURM_ARRAY_JOB_ID=$array ./task >>pieces.$array; done
-	! ./task' >out 2>&1 || fail "the counter must work in an array, and fail elsewhere: $(cat out)"
+	for array in 7 7 8; do SLURM_ARRAY_JOB_ID=$array ./numbers >>pieces.$array; done
+	! ./numbers' >out 2>&1 || fail "the counter must work in an array, and fail elsewhere: $(cat out)"
 for array in 7 8; do
 	seq 0 999 | cmp -s - pieces.$array || fail "array $array has not done each piece once"
 done
+
+# The first block is locked until the program has done all others.
+echo 'touch held; until [ "$(wc -l <order)" = 7 ]; do sleep 0.1; done' >holder && : >order
+"$BUILD/paxcluster" run -- sh -ec 'PAXSHM_SOCKET=$PAXSHM_SOCKET_2 "$0" lock block.0 -- sh holder &
+	until [ -e held ]; do sleep 0.1; done
+	PAXSHM_SOCKET=$PAXSHM_SOCKET_1 timeout 60 ./blocks >order' "$BUILD/paxctl" >out 2>&1 || fail "blocks has failed: $(cat out)"
+[ "$(sort order)" = "$(seq -f 'block %g' 0 7)" ] || fail "blocks has not done each block once: $(cat order)"
 exit $bad

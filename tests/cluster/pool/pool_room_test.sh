@@ -40,7 +40,7 @@ test_the_recipe_copies_all_values_or_names_the_others() {
 			paxctl value -- "$key" "-${#key} \\n"; done
 		python3 -c "import paxshm
 with paxshm.Lock(\"binary\") as lock: lock.set_value(b\"a\\0b\")"' || fail 'the values are not set'
-	printed docs/paxshm-pool.7 '.SH LIMITS' .SH | sed "s/\\\\(aq/'/g; s/\\\\e/\\\\/g" >recipe
+	cp "$top/docs/examples/copy_values.sh" recipe
 	task n1 small sh -c 'cd "$0" && . ./recipe' "$PWD" >copied 2>&1
 	[ "$(grep 'not copied' copied)" = 'not copied: binary' ] || fail "the recipe says: $(cat copied)"
 	for pool in small larger; do
