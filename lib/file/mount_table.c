@@ -37,6 +37,7 @@ static bool parse(char *line, struct mount_entry *m)
 	m->point = take_field(&line);
 	m->options = take_field(&line);
 	m->is_shared = line && strstr(line, "shared:");
+	m->is_slave = line && strstr(line, "master:");
 	m->type = take_field(&rest);
 	m->source = take_field(&rest);
 	m->super_options = take_field(&rest);

@@ -20,7 +20,7 @@ struct mount_entry {
 	const char *type;          /* with the subtype of FUSE, which statfs(2) lacks */
 	const char *source;        /* may be empty */
 	const char *super_options; /* of the file system, such as "rw,vers=4.2" */
-	bool is_shared;            /* in the sense of mount_namespaces(7): new mounts below it propagate to its peers */
+	bool is_shared, is_slave;  /* its propagation, as in mount_namespaces(7); a mount may be both */
 };
 
 struct mount_table {

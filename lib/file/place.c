@@ -55,9 +55,9 @@ static bool has_locks(const struct mount_entry *e, enum mount_kind kind)
  * systemd makes a node's own mounts shared, and those of a container are slaves or private. */
 static bool may_be_part(const struct mount_entry *e, enum mount_kind kind)
 {
-	if (kind == MOUNT_NFS3 || kind == MOUNT_NFS4)
-		return !e->is_shared;
-	return strcmp(e->root, "/") != 0;
+	bool is_of_node = e->is_shared && !e->is_slave;
+
+	return (kind == MOUNT_NFS3 || kind == MOUNT_NFS4) && !is_of_node;
 }
 
 /* Hashes name by name, so that it does not matter where one part of a path ends and the next begins. */
@@ -107,7 +107,8 @@ static struct mount describe(const struct mount_entry *e)
 
 	return (struct mount){ .kind = kind,
 			       .has_locks = has_locks(e, kind),
-			       .is_part = may_be_part(e, kind),
+			       .is_part = strcmp(e->root, "/") != 0,
+			       .may_be_part = may_be_part(e, kind),
 			       .is_overlay = !strcmp(e->type, "overlay"),
 			       .is_automount = !strcmp(e->type, "autofs"),
 			       .point_len = point_len_of(e),

@@ -23,8 +23,9 @@ enum mount_kind {
 
 struct mount {
 	enum mount_kind kind;
-	bool has_locks; /* byte-range locks are known to reach all who mount it */
-	bool is_part;   /* it binds a subdirectory, as a container does; on NFS, it only may */
+	bool has_locks;   /* byte-range locks are known to reach all who mount it */
+	bool is_part;     /* it binds a subdirectory, as a container does */
+	bool may_be_part; /* it is a container's mount of NFS, which does not show that */
 	bool is_overlay;
 	bool is_automount; /* the automounter has mounted nothing there */
 	size_t point_len;  /* of the mount point, which begins the path; 0 for the root directory */

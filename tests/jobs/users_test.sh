@@ -208,6 +208,20 @@ test_container_is_refused_in_a_colleagues_bound_directory_at_any_path() {
 	container_is_refused $bob /file
 }
 
+test_container_in_its_users_shared_part_of_a_colleagues_directory_has_a_remedy() {
+	install -d -o $ada -g $physics -m 2755 ada/project
+	install -d -o $bob -g $physics -m 2775 ada/project/shared
+	install -d -o $bob -g $physics -m 2755 ada/project/alone
+	mkdir "$here/bound" && mount --bind ada/project "$here/bound" || exit 1
+	exits 0 as $ada paxctl lock --file ada/project/shared/file -- true
+	exits 0 as $bob paxctl lock -n --file "$here/bound/alone/file" -- true
+	container_is_refused $bob /shared/file
+	exits 0 as $bob sh -c "$(remedy)"
+	hold leader as $ada paxctl lock --file ada/project/shared/file
+	is_taken 'the container' as $bob paxctl lock -n --file "$here/bound/shared/file"
+	let_go leader
+}
+
 test_remedy_of_a_container_lets_a_writer_outside_exclude_it() {
 	bind_shared_directory
 	container_is_refused $bob /file

@@ -185,7 +185,7 @@ static int wait_for_daemon(struct range_obstacle *obstacle)
 }
 
 /* Returns whether the request waits until a restarted server's grace period is over. It then demands no holder files
- * yet, because that demand is never cleared. The wait gains nothing if the path has holder files anyway. */
+ * yet, because that demand is never cleared. If the path has holder files anyway, that is not worth a second wait. */
 static bool outwaits_grace(const struct lock_site *site, const struct range_request *request)
 {
 	if (site->path_has_holder_files)

@@ -23,6 +23,7 @@
 
 #define WHEN_IDLE "when the jobs that lock files here have ended"
 #define FOR_READERS "; if nobody changes the file, run this under paxctl job --private; otherwise"
+#define ASK_OUTSIDE "let somebody who can write that directory run once, with its path outside the container"
 /* A writer outside the container, whom a higher file serves, must be able to write this one too. */
 #define TOUCH_FOR_ALL "sh -c 'umask 0; touch \"$0\"'"
 #define NO_ROOM "the file system or your quota has no room for a hidden file that excludes others; free some space"
@@ -253,6 +254,22 @@ static size_t find_unaware_owner(const struct descent *d)
 	return pool_file_find_owners(&d->tree);
 }
 
+/* The remedy names a directory that this user can write, if there is one, so that nobody else must be asked. */
+static int refuse_container(const struct descent *d, const char *for_readers)
+{
+	const struct tree *t = &d->tree;
+	size_t directory = t->top ? t->top : t->first;
+	char path[HIDDEN_PATH_BYTES], problem[HIDDEN_WHY_BYTES];
+	bool can_create = access(tree_directory(t, directory, path), W_OK) == 0;
+
+	print_into(
+		problem, sizeof(problem),
+		"this container sees only a part of the file system, so other jobs do not exclude it yet%s " WHEN_IDLE
+		", %s",
+		for_readers, can_create ? "run once" : ASK_OUTSIDE);
+	return refuse(d, problem, TOUCH_FOR_ALL, directory);
+}
+
 /* Refuses to create the first shared lock file of a path if others may hold the file without byte-range locks, or with
  * locks in a directory that this process cannot see. Their present holders would not notice the new file. */
 static int check_unseen_holders(const struct descent *d)
@@ -271,16 +288,8 @@ static int check_unseen_holders(const struct descent *d)
 			   can_create ? "run once" : "ask that user to run once");
 		return refuse(d, problem, "touch", directory);
 	}
-	if (tree_may_hide_lock_file_of(t, &d->of_file)) {
-		char bound[HIDDEN_PATH_BYTES];
-		bool can_create = access(tree_directory(t, t->first, bound), W_OK) == 0;
-
-		print_into(problem, sizeof(problem),
-			   "this container sees only a part of the file system, so other jobs do not exclude it "
-			   "yet%s " WHEN_IDLE ", %s",
-			   for_readers, can_create ? "run once" : "let somebody who can write that directory run once");
-		return refuse(d, problem, TOUCH_FOR_ALL, t->first);
-	}
+	if (tree_may_hide_lock_file_of(t, &d->of_file))
+		return refuse_container(d, for_readers);
 	return 0;
 }
 

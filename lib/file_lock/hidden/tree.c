@@ -36,9 +36,23 @@ static bool is_of_colleague(const struct tree *t, const struct stat *st)
 	return st->st_uid != 0 && st->st_uid != t->user && !tree_is_public(st);
 }
 
+/* A mount that only may be a bind counts for a user who can write there, and so can carry out the remedy. Readers would
+ * be refused in whole exports. */
+static bool counts_as_bind(const struct mount *m, bool can_write)
+{
+	return m->is_part || (m->may_be_part && can_write);
+}
+
 static bool begins_at_bound_directory(const struct tree *t)
 {
-	return t->mount.is_part && t->first == t->mount.point_len && t->first < t->end;
+	return counts_as_bind(&t->mount, t->top) && t->first == t->mount.point_len && t->first < t->end;
+}
+
+static bool is_file_itself_bound(const struct tree *t, const struct stat *of_file)
+{
+	bool is_mount_point = S_ISDIR(of_file->st_mode) && !t->path[t->mount.point_len];
+
+	return is_mount_point && counts_as_bind(&t->mount, access(t->path, W_OK) == 0);
 }
 
 /* A lone user's container looks the same whether or not a colleague has a shared lock file above it. So a user who owns
@@ -53,19 +67,22 @@ bool tree_may_hide_lock_file(const struct tree *t)
 		return false;
 	if (!t->top)
 		return t->has_shared_directory;
+	bool is_in_colleagues_tree = t->mount.is_part && is_of_colleague(t, &t->of_first);
+
+	if (is_in_colleagues_tree && writers_include_others(t->writers))
+		return true;
 	return is_of_colleague(t, &t->of_top) || is_of_colleague(t, &t->of_last);
 }
 
 bool tree_may_hide_lock_file_of(const struct tree *t, const struct stat *of_file)
 {
-	bool is_file_itself_bound = t->mount.is_part && S_ISDIR(of_file->st_mode) && !t->path[t->mount.point_len];
 	bool is_in_own_bound_directory = begins_at_bound_directory(t) && t->of_first.st_uid == t->user && t->user != 0;
 
 	if (tree_may_hide_lock_file(t))
 		return true;
 	if (!is_of_colleague(t, of_file) || tree_is_private(t))
 		return false;
-	return is_file_itself_bound || is_in_own_bound_directory;
+	return is_in_own_bound_directory || is_file_itself_bound(t, of_file);
 }
 
 char *tree_directory(const struct tree *t, size_t directory, char ret[HIDDEN_PATH_BYTES])

@@ -36,7 +36,7 @@ Test(mount_table, all_fields_are_read_and_unescaped)
 	cr_expect_str_eq(m->type, "fuse.sshfs");
 	cr_expect_str_eq(m->source, "host:/d\te\\7");
 	cr_expect_str_eq(m->super_options, "rw,user_id=0");
-	cr_expect(m->is_shared);
+	cr_expect(m->is_shared && m->is_slave);
 	cr_expect_null(mount_table_next(&table));
 }
 

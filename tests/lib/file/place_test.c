@@ -112,19 +112,19 @@ Test(place, the_format_never_changes)
 	cr_expect_eq(place_of_pool("/m/c"), hash_bytes(place, "", 0));
 }
 
-static bool is_part(const char *table)
+static bool may_be_part(const char *table)
 {
 	set_mounts(table);
-	return place_find_mount("/data/file").is_part;
+	return place_find_mount("/data/file").may_be_part;
 }
 
 Test(place, a_container_may_have_bound_a_part_of_an_nfs_export)
 {
-	cr_expect(is_part("1 0 0:9 / /data rw master:7 - nfs4 s:/ada/shared rw\n"));
-	cr_expect(is_part("1 0 0:9 / /data rw - nfs s:/ada/shared rw\n"));
-	cr_expect_not(is_part("1 0 0:9 / /data rw shared:7 - nfs4 s:/ada/shared rw\n"), "the node's own mount");
-	cr_expect_not(is_part("1 0 0:9 / /data rw master:7 - lustre s:/fs rw\n"));
-	cr_expect(is_part("1 0 0:9 /ada/shared /data rw shared:7 - lustre s:/fs rw\n"));
+	cr_expect(may_be_part("1 0 0:9 / /data rw master:7 - nfs4 s:/ada/shared rw\n"));
+	cr_expect(may_be_part("1 0 0:9 / /data rw shared:8 master:7 - nfs4 s:/ada/shared rw\n"));
+	cr_expect(may_be_part("1 0 0:9 / /data rw - nfs s:/ada/shared rw\n"));
+	cr_expect_not(may_be_part("1 0 0:9 / /data rw shared:7 - nfs4 s:/ada/shared rw\n"), "the node's own mount");
+	cr_expect_not(may_be_part("1 0 0:9 / /data rw master:7 - lustre s:/fs rw\n"), "Lustre shows a bind's root");
 }
 
 Test(place, only_known_locks_are_trusted)
