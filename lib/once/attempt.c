@@ -62,8 +62,8 @@ static int move_partial_away(struct attempt *a, struct once_stamp stamp)
 	}
 	if (*a->partial)
 		print_error("paxshm: %s: an attempt did not finish, so the work begins again. Its output was moved to "
-			    "%s, where "
-			    "a success deletes what it replaces. To continue from such output, use --resume\n",
+			    "%s; a success deletes the files there that it has written anew. To continue from such "
+			    "output, use --resume\n",
 			    path, a->partial);
 	return 0;
 }

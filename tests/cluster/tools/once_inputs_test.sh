@@ -152,7 +152,7 @@ test_keeps_files_that_no_attempt_replaces() {
 	echo mine >tree/notes
 	for size in 10 20 30; do
 		status "attempt $size" 3 paxctl once tree -c "mkdir tree; seq $size >tree/a; exit 3"
-		says "attempt $size" 'a success deletes what it replaces'
+		says "attempt $size" 'a success deletes the files there that it has written anew'
 	done
 	says 'a third copy' 'are in .*/.paxshm-once/tree.kept-1$'
 	status 'a success' 0 paxctl once tree -c 'mkdir tree; echo whole >tree/a'
