@@ -1,8 +1,9 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# Creates the pool "larger", and copies the values and counters of the present pool into it. Run it while no job does.
-# It needs jq, and reports each key or value that is not one line of text.
+# Creates the pool "larger", and copies the values and counters of the current pool into it. Run it only while no job
+# uses that pool. It needs jq, and reports each key or value that is not one line of text. It overwrites the files "keys"
+# and "value". Compare both pools before you delete one.
 
 timeout 10 paxctl serve larger --locks 65536
 paxctl ls --json | jq -r '.locks[] | select(.value_bytes > 0).key' >keys

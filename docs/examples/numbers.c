@@ -47,6 +47,7 @@ int main(void)
 		if (number >= 1000)
 			break;
 		printf("%" PRId64 "\n", number);
+		fflush(stdout);
 	}
 	paxshm_close(s);
 }
