@@ -7,7 +7,7 @@ set -u
 
 . tests/jobs/expect.sh
 if [ -z "${NODES_HOME:-}" ]; then
-	needs 'workflow tools' apptainer snakemake cwltool bindfs
+	needs 'workflow tools' apptainer singularity snakemake cwltool bindfs
 	APPTAINER=$(dirname "$(command -v apptainer)")
 	export APPTAINER
 	under_slurm 'workflow tools' -k "${APPTAINER%/bin}"

@@ -13,7 +13,8 @@ fi
 . tests/monitoring/servers.sh
 
 config=/etc/paxshm/paxshmd.conf
-key=/scratch/projects/climate/ensembles/2026/member-017/restart/checkpoint # fits in one cell
+# The key takes one cell. With a slash at its start, it would be a file's, which counts as two locks.
+key=scratch/projects/climate/ensembles/2026/member-017/restart/checkpoint
 
 # as UID HOST ARGUMENT…: runs paxctl as that user on that host.
 as() {
