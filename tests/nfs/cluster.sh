@@ -42,6 +42,7 @@ for version in $NFS; do
 	echo "NFS $version"
 	[ "$version" = 3 ] && source=login:$export || source=login:/
 	everywhere mount -t nfs -o "vers=$version" $source "$NODES_HOME"
+	everywhere mount --make-shared "$NODES_HOME" # as systemd does; a private mount looks like a container's
 	# Wait for the end of the server's grace period, during which a pool would turn to holder files for good.
 	flock --shared "$NODES_HOME/.local/bin/paxctl" true
 	if [ -n "$INSIDE" ]; then
