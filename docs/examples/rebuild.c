@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * One task rebuilds "table" with ./build if ref.fa has changed, and all tasks then run ./analyse together. The builder
- * converts its lock, so no writer gets in between. Whoever changes ref.fa must lock it exclusively.
+ * converts its lock, so no writer gets in between. A program that changes ref.fa must lock it exclusively.
  */
 #include <err.h>
 #include <errno.h>
