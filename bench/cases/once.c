@@ -13,6 +13,8 @@
 #include "bench/harness/client.h"
 #include "bench/harness/sync.h"
 #include "lib/base/print.h"
+#include "lib/file/path.h"
+#include "lib/file/place.h"
 #include "lib/file_lock/hidden/pool_file.h"
 #include "lib/job/cluster_kind.h"
 
@@ -150,8 +152,19 @@ static struct group_plan once_plan(const struct once_with *with, const char *nam
 				    .shared_bytes = sizeof(struct once_shared) };
 }
 
-/* The outer directory becomes public like /tmp, so that the hidden files stay in the inner one. Higher up, they would
- * outlast paxbench's cluster, and refuse the user's own locks. */
+/* Returns the directory in which paxbench creates its own. A hidden file outside that would outlast paxbench's cluster,
+ * and refuse the user's own locks. On a local disk, it would lie at the top of the user's tree, unless that is /tmp. */
+static const char *choose_parent(void)
+{
+	const char *chosen = getenv("TMPDIR");
+	char path[PATH_MAX];
+
+	if (!chosen || path_resolve(chosen, path) < 0 || place_find_mount(path).kind == MOUNT_LOCAL)
+		return "/tmp";
+	return chosen;
+}
+
+/* The outer directory becomes public, which keeps the hidden files in the inner one on a shared file system. */
 static bool make_directories(char *outer, char ret_inner[DIRECTORY_BYTES])
 {
 	return mkdtemp(outer) && print_into(ret_inner, DIRECTORY_BYTES, "%s/markers", outer) &&
@@ -160,7 +173,7 @@ static bool make_directories(char *outer, char ret_inner[DIRECTORY_BYTES])
 
 static int run(struct bench *b)
 {
-	const char *parent = getenv("TMPDIR") ? getenv("TMPDIR") : "/tmp";
+	const char *parent = choose_parent();
 	char outer[DIRECTORY_BYTES], directory[DIRECTORY_BYTES], pool_file[PATH_MAX];
 	struct paxshm_status st;
 
@@ -173,7 +186,7 @@ static int run(struct bench *b)
 	if (!make_directories(outer, directory)) {
 		int rc = -errno;
 
-		print_error("paxbench: once: cannot create a directory in %s: %s; set TMPDIR\n", parent, strerror(-rc));
+		print_error("paxbench: once: cannot create a directory in %s: %s\n", parent, strerror(-rc));
 		return rc;
 	}
 	struct once_with lock = { &b->cluster, directory, true }, once = { &b->cluster, directory, false };

@@ -246,6 +246,17 @@ if may_unshare "once in the user's own directory" -m; then
 	# shellcheck disable=SC2016
 	status 'once leaves no hidden file' 0 unshare_as_root -m sh -c 'mount -t tmpfs -o mode=700 none home &&
 		TMPDIR=$PWD/home paxbench once --cluster 1 --seconds 0.05 && ! find home -mindepth 1 | grep .'
+
+	if has_programs 'once on a shared file system' bindfs; then
+		mkdir -m 700 exported
+		# The PID namespace ends bindfs. The directory's time shows that the markers were there.
+		touch -d 2000-01-01 exported
+		# shellcheck disable=SC2016
+		status 'once leaves no hidden file on a shared file system' 0 unshare_as_root -mpf --mount-proc sh -c '
+			bindfs --no-allow-other exported home && TMPDIR=$PWD/home paxbench once --cluster 1 --seconds 0.05'
+		[ -z "$(ls -A exported)" ] || fail "once has left on a shared file system: $(ls -A exported)"
+		[ -n "$(find exported -newermt 2001-01-01)" ] || fail 'once has not used the shared file system'
+	fi
 fi
 
 # Kill paxbench: none of its agents may be left.
