@@ -60,11 +60,13 @@ static int move_partial_away(struct attempt *a, struct once_stamp stamp)
 		*a->partial = '\0';
 		return fail_to_move(a, "the output of an unfinished attempt", rc);
 	}
+	const char *consequence = *a->old ? "the previous output returns" : "the work must begin again";
+
 	if (*a->partial)
-		print_error("paxshm: %s: an attempt did not finish, so the work begins again. Its output was moved to "
-			    "%s; a success deletes the files there that it has written anew. To continue from such "
-			    "output, use --resume\n",
-			    path, a->partial);
+		print_error("paxshm: %s: an attempt did not finish, so %s. The attempt's output was moved to %s; a "
+			    "success deletes the files there that it has written anew. To continue from such output, "
+			    "use --resume\n",
+			    path, consequence, a->partial);
 	return 0;
 }
 

@@ -89,9 +89,12 @@ rebuilds() {
 		done_for "after $line" "--stamp 1 $1"
 		is "after $line" "$2" old
 	done
+	status 'a failure' 3 paxctl once --stamp 2 "$1" -c "$3; echo half >$2; exit 3"
+	says 'a failure' 'so the previous output returns'
 	paxctl once --stamp 2 "$1" -c "$3; echo half >$2; $DIE" 2>err
 	needed_for 'after a kill' "$1"
 	status 'after a kill' 0 paxctl once --stamp 1 "$1" -- false
+	says 'after a kill' 'so the previous output returns'
 	is 'after a kill' "$2" old
 	{
 		status 'a rebuild' 0 paxctl once --stamp 2 "$1" -c "$3; echo new >>$2"
