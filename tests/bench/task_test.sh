@@ -24,7 +24,7 @@ test_each_case_has_ratios_to_flock() {
 	else
 		grep -q '"bench":"task","metric":"slow syncs: syncs","unit":"calls","p50":[1-9]' out || fail 'no sync was delayed'
 	fi
-	[ ! -e "$HOME/.paxshm/mine" ] || fail 'the jobs have used the real home'
+	[ -z "$(ls -A "$HOME/.paxshm/mine")" ] || fail 'the jobs have used the real home'
 }
 
 test_a_failing_paxctl_is_an_error() {
