@@ -34,7 +34,7 @@ exportfs -i -o fsid=1,rw,no_subtree_check,no_root_squash "10.77.0.0/24:$export/x
 rpc.mountd
 rpc.nfsd --grace-time 10
 
-cp -a "$BUILD-nfs/${NFS// /+}/usr" $export/.local
+cp -a "$INSTALLED" $export/.local
 rm /run/nodes/bin/{paxctl,paxshmd} # the user has only what is in the home
 
 status=0

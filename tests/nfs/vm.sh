@@ -8,7 +8,9 @@ set -euo pipefail
 top=$PWD
 . tests/vm.sh
 NFS=${NFS:-3 4.2}
-subject=NFS work=$BUILD-nfs/${NFS// /+} TEST_TIMEOUT=${TEST_TIMEOUT:-14400}
+read -r inside _ <<<"${INSIDE:-}"
+inside=$(basename "$inside" .sh) # guests with different scripts may run at once
+subject=NFS work=$BUILD-nfs/${NFS// /+}${inside:+-$inside} TEST_TIMEOUT=${TEST_TIMEOUT:-14400}
 
 needs_packages rpc.nfsd:nfs-kernel-server mount.nfs:nfs-common rpcbind:rpcbind mkfs.ext4:e2fsprogs mkfs.xfs:xfsprogs slurmd:slurmd \
 	setfacl:acl mpicc:libopenmpi-dev "${CXX:=g++}:g++" "${FC:=gfortran}:gfortran"
@@ -26,7 +28,7 @@ cp "$(ls -t "$BUILD"/dist/*.whl | head -n 1)" usr
 
 {
 	printf 'export %s=%q\n' BUILD "$BUILD" NFS "$NFS" CASE "${CASE:-}" TASKS "${TASKS:-}" INSIDE "${INSIDE:-}" \
-		OUTER_PATH "$PATH"
+		OUTER_PATH "$PATH" INSTALLED "$PWD/usr"
 	printf 'cd %q && tests/jobs/nodes -k %q -l -- tests/nfs/cluster.sh\n' "$top" "$BUILD-nfs"
 } >root/start
 
@@ -51,7 +53,8 @@ mount -t cgroup -o freezer freezer new/sys/fs/cgroup/freezer
 ln -s /proc/self/fd new/dev/fd
 cp start bin/busybox new/run
 export PATH=/usr/sbin:/usr/bin:/sbin:/bin
-exec switch_root new /bin/sh -c 'bash /run/start 2>&1 | sed -u "s/^/  /"; echo "ended with \$(cat /run/status)"; /run/busybox poweroff -f'
+# A sync before the power-off would wait for ever if a lost node has unsent writes.
+exec switch_root new /bin/sh -c 'bash /run/start 2>&1 | sed -u "s/^/  /"; echo "ended with \$(cat /run/status)"; /run/busybox poweroff -fn'
 END
 echo 'echo $? >/run/status' >>root/start
 
