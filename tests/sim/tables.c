@@ -69,6 +69,10 @@ static void check_snapshots(struct sim *s, struct host *h)
 	if (h->installed_ns && s->now_ns - h->installed_ns < SECOND)
 		sim_mark(s, MARK_SNAPSHOT_AGAIN);
 	h->installed_ns = s->now_ns;
+	if (!h->memory.tables->ready) { /* In the same step, the agent has begun to replace the tables again, as for a new era. */
+		CHECK(s, ((const struct agent_state_header *)h->memory.private)->installing, "host %u hides its new tables", h->id);
+		return;
+	}
 	wrong = table_check(h->memory.tables);
 	CHECK(s, !wrong, "host %u, after a snapshot: the tables do not hold together: %s", h->id, wrong);
 	check_same_hash(s, h);
