@@ -58,10 +58,11 @@ void mount_table_close(struct mount_table *table)
 
 const struct mount_entry *mount_table_next(struct mount_table *table)
 {
+	/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): it assumes that getline() overwrites the whole table */
 	while (table->file && getline(&table->line, &table->size, table->file) > 0)
 		if (parse(table->line, &table->entry))
 			return &table->entry;
-	/* NOLINTNEXTLINE(clang-analyzer-unix.Stream): it assumes that getline() overwrites `file`, too */
+	/* NOLINTNEXTLINE(clang-analyzer-unix.Stream): likewise */
 	return NULL;
 }
 
@@ -113,6 +114,7 @@ struct mount_list *mount_list_read(void)
 		list = NULL;
 	}
 	mount_table_close(&table);
+	/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): as in mount_table_next() */
 	return list;
 }
 
