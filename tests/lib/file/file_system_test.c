@@ -235,9 +235,11 @@ Test(file_system, also_if_the_descriptor_has_many_other_locks)
 
 static bool ignores_other_lock(void)
 {
-	int other = fileno(tmpfile());
+	FILE *other = tmpfile();
 
-	return fcntl(other, F_SETLK, &(struct flock){ .l_type = F_WRLCK }) == 0 && drops_without_child();
+	if (!other)
+		return false;
+	return fcntl(fileno(other), F_SETLK, &(struct flock){ .l_type = F_WRLCK }) == 0 && drops_without_child();
 }
 
 /* The fdinfo of other files is not read, because a program may have thousands. */

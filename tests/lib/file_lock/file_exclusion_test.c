@@ -358,6 +358,7 @@ static void colleague_overtakes(void)
 	char line[PATH_MAX];
 	void *at = NULL;
 
+	cr_assert_not_null(maps);
 	while (fgets(line, sizeof(line), maps))
 		if (strstr(line, directory))
 			cr_assert_eq(sscanf(line, "%p", &at), 1);

@@ -59,6 +59,7 @@ static void write_mark(const char *name, const char *text)
 {
 	FILE *file = fopen(in_dir(name), "we");
 
+	cr_assert_not_null(file);
 	fputs(text, file);
 	fclose(file);
 }
