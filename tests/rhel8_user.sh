@@ -44,7 +44,7 @@ user_makes() {
 
 path=$gcc16/bin:$path
 user_makes demo '^Building' '^All checks passed'
-user_makes check ' ok +sim ' ' ok .*/'{readme,python,cxx,fortran,paxctl,pool_handover}_test.sh \
+user_makes check ' ok .*/'{readme,python,cxx,fortran,files,each,pool}_test.sh \
 	'^Missing .* libconfuse jansson .*criterion'
 read -r passed _ failed _ skipped _ < <(grep -E '^[0-9]+ passed' "$work/said" | tail -n 1)
 total=$((passed + failed + skipped))

@@ -8,6 +8,8 @@ page=docs/cxx.md
 CXX=${CXX:-g++}
 needs C++ "${CXX%% *}" c++
 strict='-Wall -Wextra -Wshadow -Wpedantic -Wconversion -Wsign-conversion -Wold-style-cast -Werror -pthread'
+# mutex.cpp uses std::filesystem, which GCC 8 keeps in a library of its own.
+[ "$($CXX -dumpversion | cut -d . -f 1)" != 8 ] || flags="$flags -lstdc++fs"
 
 for file in count.cpp 'Build and run'; do recipe "$file"; done
 cp "$top"/docs/examples/*.cpp .

@@ -225,9 +225,10 @@ test_refuses_nodes_with_different_homes() {
 	prints 'other machines have another ~/.paxshm'
 }
 
-# /proc stands for a volume that other pods have, too. The pod sees all of it, or only a part.
+# /proc stands for a volume that other pods have, too. The pod sees all of it, or only a part. That part belongs
+# to the user, because a colleague's directory is refused even with a pool.
 test_refuses_a_part_of_a_volume_in_a_pod() {
-	local bound=(unshare -rm sh -c 'mount --bind /proc/sys part && exec "$@"' sh)
+	local bound=(unshare -rm sh -c 'mount --bind "/proc/$0/task" part && exec "$@"' $$)
 	export KUBERNETES_SERVICE_HOST=pod
 	exits 0 paxctl job -- paxctl lock /proc/file true
 	prints_only ''
