@@ -61,7 +61,8 @@ ask() { on "$2" "paxctl --socket $(readlink "$HOME/$1/socket") $3"; } # ask NAME
 
 # has_links NAME NODE PATTERN: whether that agent's links to voters match a pattern like "n2=rdma n3=sealed".
 has_links() {
-	links=$(ask "$1" "$2" status | awk '$3 == "voter" && $4 != "here" { printf "%s%s=%s", n++ ? " " : "", $1, $4 }')
+	links=$(ask "$1" "$2" 'status --all' |
+		awk '$3 == "voter" && $4 != "here" { printf "%s%s=%s", n++ ? " " : "", $1, $4 }')
 	echo "$links" | grep -qx "$3"
 }
 
