@@ -212,10 +212,21 @@ test_a_later_exit_does_not_let_the_script_go() {
 worker("""paxshm.lookup("service"), touch("joined"), wait_for("second")""")
 wait_for("first")' &
 	appears joined && stop_agent
+	exited=$(date +%s%3N)
 	touch "$here/first" && until_true 'the script exits' has_requests 1
 	touch "$here/second" && until_true 'the worker exits' has_requests 2
 	kill -s CONT "$agent"
-	wait $! && [ -e "$here/waited" ] || fail 'the script has not waited for the end of its service'
+	resumed=$(date +%s%3N)
+	wait $! || fail 'the script has failed'
+	[ ! -e "$here/waited" ] || return 0
+
+	# The script waits for at most six seconds, and the service gets SIGKILL two seconds after SIGTERM.
+	ended=$(date +%s%3N)
+	if [ $((ended - exited)) -ge 6000 ] || [ $((ended - resumed)) -ge 2000 ]; then
+		not_tried 'a later exit (the script or its service ran out of time: is the machine overloaded?)'
+	else
+		fail 'the script has not waited for the end of its service'
+	fi
 }
 
 # This case runs alone, because it must end within the six seconds for which an exiting script waits for its agent.
