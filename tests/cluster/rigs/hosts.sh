@@ -99,7 +99,7 @@ chmod +x "$work"/bin/*
 # printed FILE BEGIN END: prints the code examples of a manual page that are between a line with BEGIN and the next line
 # with END.
 printed() {
-	awk -v begin="$2" -v end="$3" 'index($0, begin) { on = 1; next } on && index($0, end) { exit }
+	awk -v begin="$2" -v end="$3" 'index($0, begin) { on = 1; next } on && (index($0, end) || /^\.SH/) { exit }
 		/^\.nf/ { code = 1; next } /^\.fi/ { code = 0 } on && code { gsub(/\\-/, "-"); print }' "$top/$1"
 }
 
