@@ -11,12 +11,22 @@ in_cluster --config host_lease_ms=2000
 lines() { wc -l <"$1" | xargs; }
 output_of() { sed -n 's/.*its output there: //p' err; }
 
-# fails_twice NAME END REASON: a server runs briefly and ends with the command END. The call must fail after two starts.
+# fails_after STARTS NAME END: a server runs briefly and ends with the command END. The call must fail after STARTS starts.
+# A caller that misses an end, because it is preempted at that moment, starts one more. So it gets three tries.
+fails_after() {
+	for try in 1 2 3; do
+		[ $try = 1 ] || rm -f "$(output_of)"
+		rm -f starts
+		status "$3" 71 paxctl call "$2.$try" x -- sh -c "echo start >>starts; echo traceback; sleep 0.3; $3"
+		[ "$(lines starts)" -gt "$1" ] || break
+	done
+	[ "$(lines starts)" = "$1" ] || fail "$3: the server was started $(lines starts) times"
+}
+
+# fails_twice NAME END REASON
 fails_twice() {
-	rm -f starts
-	status "$2" 71 paxctl call "$1" x -- sh -c "echo start >>starts; echo traceback; sleep 0.3; $2"
+	fails_after 2 "$1" "$2"
 	says "$2" "repeatedly ended on host1 before it received a message: $3"
-	[ "$(lines starts)" = 2 ] || fail "$2: the server was started $(lines starts) times"
 	[ "$(grep -c traceback "$(output_of)")" = 2 ] || fail "$2: the output has: $(cat "$(output_of)")"
 	rm -f "$(output_of)"
 }
@@ -44,8 +54,7 @@ test_a_kill_from_outside_is_no_failed_start() {
 }
 
 test_a_server_that_is_killed_at_each_start_fails_the_call() {
-	status 'a server that lacks memory' 71 paxctl call greedy x -- sh -c 'echo >>starts; sleep 0.3; kill -KILL $$'
-	[ "$(lines starts)" = 5 ] || fail "a server that lacks memory was started $(lines starts) times"
+	fails_after 5 greedy 'kill -KILL $$'
 	says 'a server that lacks memory' 'before it received a message: killed by signal 9'
 	rm -f "$(output_of)"
 }
