@@ -205,9 +205,10 @@ test_paxctl_job_names_a_holder_that_its_command_leaves() {
 	[ ! -s "$here/said" ] || fail "of a named program, which it stops, paxctl job says: $(cat "$here/said")"
 }
 
-# The agent is stopped until the script and then another program have announced their exit.
-test_a_later_exit_does_not_let_the_script_go() {
-	begin later
+# exit_in_turn POOL: the agent is stopped until the script and then another program have announced their exit. Fails if
+# that has taken the six seconds for which a script waits, or the two after which a service gets SIGKILL.
+exit_in_turn() {
+	begin "$1"
 	python_script 'service("trap \"sleep 0.5; kill -0 $SLURM_TASK_PID && touch waited; exit\" TERM")
 worker("""paxshm.lookup("service"), touch("joined"), wait_for("second")""")
 wait_for("first")' &
@@ -218,15 +219,17 @@ wait_for("first")' &
 	kill -s CONT "$agent"
 	resumed=$(date +%s%3N)
 	wait $! || fail 'the script has failed'
-	[ ! -e "$here/waited" ] || return 0
-
-	# The script waits for at most six seconds, and the service gets SIGKILL two seconds after SIGTERM.
 	ended=$(date +%s%3N)
-	if [ $((ended - exited)) -ge 6000 ] || [ $((ended - resumed)) -ge 2000 ]; then
-		not_tried 'a later exit (the script or its service ran out of time: is the machine overloaded?)'
-	else
-		fail 'the script has not waited for the end of its service'
-	fi
+	[ $((ended - exited)) -lt 6000 ] && [ $((ended - resumed)) -lt 2000 ]
+}
+
+# A try that has run out of time, as on an overloaded machine, shows nothing and is repeated.
+test_a_later_exit_does_not_let_the_script_go() {
+	for try in 1 2 3; do
+		mkdir $try && cd $try || return
+		if exit_in_turn later$try || [ -e waited ]; then break; fi
+	done
+	[ -e waited ] || fail 'the script has not waited for the end of its service'
 }
 
 # This case runs alone, because it must end within the six seconds for which an exiting script waits for its agent.
