@@ -11,8 +11,8 @@ in_cluster --config host_lease_ms=2000
 lines() { wc -l <"$1" | xargs; }
 output_of() { sed -n 's/.*its output there: //p' err; }
 
-# fails_after STARTS NAME END: a server runs briefly and ends with the command END. The call must fail after STARTS starts.
-# A caller that misses an end, because it is preempted at that moment, starts one more. So it gets three tries.
+# fails_after STARTS NAME END: a server runs briefly and ends with the command END. The call must fail after STARTS
+# starts. A caller that misses an end, because it is preempted at that moment, starts one more. So it gets three tries.
 fails_after() {
 	for try in 1 2 3; do
 		[ $try = 1 ] || rm -f "$(output_of)"
