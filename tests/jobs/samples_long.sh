@@ -138,6 +138,22 @@ test_service() {
 	cancels_name monitor 'sbatch service.sh'
 }
 
+# scancel also signals the agents, which makes paxctl exec fail. So the script can end before paxctl job passes its own
+# SIGTERM on. Here paxctl job is stopped until then.
+test_service_whose_agents_are_cancelled_first() {
+	page=docs/howto.md recipe service.sh
+	endless hostname
+	job=$(typed 'sbatch --parsable service.sh')
+	await have_begun 1
+	is_taken 'monitor before scancel' typed 'paxctl run -n monitor'
+	scancel --batch --signal=STOP "$job"
+	scancel --signal=TERM "$job.0"
+	await grep -q 'the starter has ended' "slurm-$job.out"
+	scancel --batch --signal=TERM "$job"
+	scancel --batch --signal=CONT "$job"
+	exits 0 typed 'paxctl run monitor -- true'
+}
+
 test_train() {
 	page=docs/names.md recipe train.job
 	endless counter
