@@ -140,7 +140,8 @@ class Executors(WithLock):
 class Greenlets(TestCase):
     def check(self, package):
         command = [self.python_with(package), os.path.join(HERE, "greenlets.py"), package, self.key]
-        done = subprocess.run(command, stderr=subprocess.PIPE, universal_newlines=True, timeout=PATIENCE)
+        # Importing eventlet and patching with it take seconds of CPU time, which a busy machine multiplies.
+        done = subprocess.run(command, stderr=subprocess.PIPE, universal_newlines=True, timeout=4 * PATIENCE)
         self.assertEqual(done.returncode, 0, done.stderr)
 
     def test_gevent(self):
