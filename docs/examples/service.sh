@@ -5,7 +5,7 @@
 # Starts the program "monitor" on the job's last node. If that node is lost, it restarts on another node of the job: see
 # paxctl-starter(1). Its state remains "starting", because sleep publishes no address.
 exec paxctl job -- sh -c '
-    trap "paxctl stop monitor" EXIT    # frees the name, also after scancel
+    trap "[ \$? = 0 ] || paxctl stop monitor" EXIT    # scancel frees the name
     trap "exit 1" TERM
     last=$(scontrol show hostnames | tail -n 1)
     paxctl ensure --restart --host $last monitor -- sleep 3600
