@@ -40,6 +40,7 @@ for ((burst = 0; burst < BURSTS; burst++)); do
 	in_pool timeout $patience sbatch --quiet --wait -p burst --array=1-$tasks -o %a.out "$task" || fail "$task has failed"
 	echo "$task: $(find . -name '*.ok' | wc -l) succeeded, $(grep -l waiting: ./*.out | wc -l) were slow, $((SECONDS - began)) s"
 	[ "$(cat sum)" = $tasks ] || fail "the sum is $(cat sum)"
-	! grep -Ev 'waiting:|voter to respond' ./*.out || fail 'tasks have printed errors'
+	# After ten seconds in the queue, paxctl names the holder.
+	! grep -Ev 'waiting:|voter to respond|^paxctl: waiting for sum: held by ' ./*.out || fail 'tasks have printed errors'
 done
 exit $bad
